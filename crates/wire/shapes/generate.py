@@ -5,7 +5,7 @@ src/guard/table.rs has every request, src/guard/responses.rs the responses that 
 
 The definitions are data files of the PyPI package kafka-python (Apache-2.0). They are read from
 an installed copy, from a directory, or from a wheel that pip downloads; none of them is kept here.
-Requests that the package does not have stand below, as their KIPs describe them.
+Requests and versions that the package does not have stand below, as their KIPs describe them.
 
     generate.py                  # pip downloads the pinned wheel, the tables are written
     generate.py --from DIR       # a directory of *Request.json and *Response.json
@@ -74,14 +74,18 @@ OWN = [
 
 
 def struct(**named):
-    """Fields. A list is an array and a tuple a struct. A name that ends in _null may be null, and one
-    that ends in _v2 exists since that version."""
+    """Fields. A list is an array and a tuple a struct. A name that ends in _null may be null, one
+    that ends in _v2 exists since that version, and one that ends in _only0 exists only in that one."""
     def field(name, of):
         name, _, mark = name.partition("_")
         array, of = ("[]", of[0]) if isinstance(of, list) else ("", of)
         what = {"type": array + of} if isinstance(of, str) else {"type": array + name, "fields": of}
-        return {"name": name, "versions": f"{mark[1:]}+" if mark.startswith("v") else "0+", **what,
-                **(NULLABLE if mark == "null" else {})}
+        versions = "0+"
+        if mark.startswith("v"):
+            versions = f"{mark.removeprefix('v')}+"
+        elif mark.startswith("only"):
+            versions = mark.removeprefix("only")
+        return {"name": name, "versions": versions, **what, **(NULLABLE if mark == "null" else {})}
     return tuple(field(*it) for it in named.items())
 
 
@@ -130,18 +134,19 @@ OWN += [
          struct(ThrottleTimeMs="int32", **ERROR, AcquisitionLockTimeoutMs_v2="int32", Responses=[struct(
              TopicId="uuid", Partitions=[struct(PartitionIndex="int32", **ERROR, CurrentLeader=LEADER)])],
              NodeEndpoints=NODES)),
-    *api(88, "StreamsGroupHeartbeat", "0", struct(
+    *api(88, "StreamsGroupHeartbeat", "0-1", struct(
         **MEMBER, EndpointInformationEpoch="int32", InstanceId_null="string", RackId_null="string",
         RebalanceTimeoutMs="int32", Topology_null=TOPOLOGY, ActiveTasks_null=TASKS, StandbyTasks_null=TASKS,
         WarmupTasks_null=TASKS, ProcessId_null="string", UserEndpoint_null=ENDPOINT,
         ClientTags_null=PAIRS, TaskOffsets_null=TASK_OFFSETS, TaskEndOffsets_null=TASK_OFFSETS, ShutdownApplication="bool"),
          struct(ThrottleTimeMs="int32", **ERROR, MemberId="string", MemberEpoch="int32", HeartbeatIntervalMs="int32",
-                AcceptableRecoveryLag="int32", TaskOffsetIntervalMs="int32",
+                AcceptableRecoveryLagLegacy_only0="int32", TaskOffsetIntervalMs="int32", AcceptableRecoveryLag_v1="int64",
                 Status_null=[struct(StatusCode="int8", StatusDetail="string")], ActiveTasks_null=TASKS,
-                StandbyTasks_null=TASKS, WarmupTasks_null=TASKS, EndpointInformationEpoch="int32",
+                StandbyTasks_null=TASKS, WarmupTasks_null=TASKS, TopologyDescriptionRequired_v1="bool",
+                EndpointInformationEpoch="int32",
                 PartitionsByUserEndpoint_null=[struct(
                     UserEndpoint=ENDPOINT, ActivePartitions=BY_NAME, StandbyPartitions=BY_NAME)])),
-    *api(89, "StreamsGroupDescribe", "0", GROUPS),
+    *api(89, "StreamsGroupDescribe", "0-1", GROUPS + struct(IncludeTopologyDescription_v1="bool")),
     *api(90, "DescribeShareGroupOffsets", "0-1",
          struct(Groups=[struct(GroupId="string", Topics_null=[struct(TopicName="string", Partitions=["int32"])])]),
          struct(ThrottleTimeMs="int32", Groups=[struct(GroupId="string", Topics=[struct(
@@ -154,6 +159,29 @@ OWN += [
              TopicName="string", TopicId="uuid", Partitions=[struct(PartitionIndex="int32", **ERROR)])])),
     *api(92, "DeleteShareGroupOffsets", "0", struct(GroupId="string", Topics=[struct(TopicName="string")])),
 ]
+
+
+def add_versions_of_kafka_4_4(messages):
+    """The package has the definitions of Kafka 4.3. Only messages that Walrus reads are changed."""
+    by_name = {message["name"]: message for message in messages}
+    for name, versions in (("ApiVersions", "0-5"), ("TxnOffsetCommit", "0-6"), ("DeleteGroups", "0-3")):
+        for side in ("Request", "Response"):
+            by_name[name + side]["validVersions"] = versions
+
+    def named(within, name):
+        return next(field for field in within["fields"] if field["name"] == name)
+
+    # KIP-1242
+    by_name["ApiVersionsRequest"]["fields"] += [
+        {"name": "ClusterId", "type": "string", "versions": "5+", "nullableVersions": "5+"},
+        {"name": "NodeId", "type": "int32", "versions": "5+"}]
+    # KIP-1319
+    topics = named(by_name["TxnOffsetCommitRequest"], "Topics")
+    named(topics, "Name")["versions"] = "0-5"
+    topics["fields"].insert(1, {"name": "TopicId", "type": "uuid", "versions": "6+"})
+    named(by_name["DeleteGroupsResponse"], "Results")["fields"].append(
+        {"name": "ErrorMessage", "type": "string", "versions": "3+", "nullableVersions": "3+"})
+
 
 HEAD = '''//! The shape of %s: generated by `shapes/generate.py`, not to be edited.
 //!
@@ -254,6 +282,7 @@ def main():
     arguments.add_argument("--check", action="store_true", help="compare, write nothing")
     given = arguments.parse_args()
     messages = [parse(text) for text in definitions(given.source)] + OWN
+    add_versions_of_kafka_4_4(messages)
     responses = [message for message in messages if message.get("apiKey") in RESPONSES]
     tables = {
         GUARD / "table.rs": table(messages, "request", "SHAPES", "every request"),

@@ -122,9 +122,9 @@ impl<T: Field> Field for Option<T> {
     }
 }
 
-/// Structs with their fields in the order of the wire. `= N` is the first version of a field.
+/// Structs with their fields in the order of the wire. `= N..` gives the versions of a field.
 macro_rules! structs {
-    ($($(#[$about:meta])* $name:ident { $($field:ident: $type:ty $(= $since:literal)?),+ $(,)? })+) => {$(
+    ($($(#[$about:meta])* $name:ident { $($field:ident: $type:ty $(= $versions:expr)?),+ $(,)? })+) => {$(
         $(#[$about])*
         #[derive(Debug, Clone, Default, PartialEq, Eq)]
         pub struct $name {
@@ -139,12 +139,12 @@ macro_rules! structs {
                 const IS_STRUCT: bool = true;
                 fn read(from: &mut Reader<'_>, version: i16) -> Result<Self, DecodeError> {
                     let mut value = Self::default();
-                    $($(if version >= $since)? { value.$field = Field::read(from, version)?; })+
+                    $($(if ($versions).contains(&version))? { value.$field = Field::read(from, version)?; })+
                     from.tags()?;
                     Ok(value)
                 }
                 fn write(&self, out: &mut Pieces, version: i16) {
-                    $($(if version >= $since)? { self.$field.write(out, version); })+
+                    $($(if ($versions).contains(&version))? { self.$field.write(out, version); })+
                     out.last.tags(&[]);
                 }
             }

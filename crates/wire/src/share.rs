@@ -1,7 +1,7 @@
 //! The messages of share groups (KIP-932) that carry records or offsets. Unlike those of
 //! kafka-protocol, they are written without a copy of their records.
 //!
-//! Fields are in the order of the wire. `= N` is the first version that has a field.
+//! Fields are in the order of the wire. `= N..` gives the versions that have a field.
 
 use walrus_types::{Offset, TopicId};
 
@@ -21,8 +21,8 @@ structs! {
         max_bytes: i32,
         max_records: i32,
         batch_size: i32,
-        acquire_mode: i8 = 2,
-        is_renewal: bool = 2,
+        acquire_mode: i8 = 2..,
+        is_renewal: bool = 2..,
         topics: Vec<NamedTopic>,
         forgotten: Vec<ForgottenTopic>,
     }
@@ -30,7 +30,7 @@ structs! {
         group: Option<String>,
         member: Option<String>,
         session_epoch: i32,
-        is_renewal: bool = 2,
+        is_renewal: bool = 2..,
         topics: Vec<NamedTopic>,
     }
     NamedTopic { id: TopicId, partitions: Vec<NamedPartition> }
@@ -67,7 +67,7 @@ structs! {
         throttle_time_ms: i32,
         error_code: i16,
         error_message: Option<String>,
-        lock_ms: i32 = 2,
+        lock_ms: i32 = 2..,
         topics: Vec<AcknowledgedTopic>,
         nodes: Vec<Node>,
     }
@@ -96,7 +96,7 @@ structs! {
         index: i32,
         start: Offset,
         leader_epoch: i32,
-        lag: i64 = 1,
+        lag: i64 = 1..,
         error_code: i16,
         error_message: Option<String>,
     }

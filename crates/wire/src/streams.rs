@@ -66,12 +66,14 @@ structs! {
         member: String,
         epoch: i32,
         interval_ms: i32,
-        acceptable_recovery_lag: i32,
+        legacy_recovery_lag: i32 = ..1,
         task_offset_interval_ms: i32,
+        acceptable_recovery_lag: i64 = 1..,
         status: Option<Vec<Status>>,
         active: Option<Vec<TaskIds>>,
         standby: Option<Vec<TaskIds>>,
         warmup: Option<Vec<TaskIds>>,
+        wants_description: bool = 1..,
         endpoints_epoch: i32,
         endpoints: Option<Vec<EndpointPartitions>>,
     }
@@ -79,7 +81,11 @@ structs! {
     EndpointPartitions { endpoint: Endpoint, active: Vec<Partitions>, standby: Vec<Partitions> }
     Partitions { topic: String, partitions: Vec<i32> }
 
-    DescribeRequest { groups: Vec<String>, include_authorized_operations: bool }
+    DescribeRequest {
+        groups: Vec<String>,
+        include_authorized_operations: bool,
+        include_description: bool = 1..,
+    }
 
     DescribeResponse { throttle_time_ms: i32, groups: Vec<DescribedGroup> }
     DescribedGroup {
@@ -92,6 +98,21 @@ structs! {
         topology: Option<DescribedTopology>,
         members: Vec<DescribedMember>,
         authorized_operations: i32,
+        description: Option<Description> = 1..,
+        description_status: i8 = 1..,
+        assignor: Option<String> = 1..,
+    }
+    /// The processors of a topology, as its application has described them (KIP-1331).
+    Description { subtopologies: Vec<Processors>, global_stores: Vec<GlobalStore> }
+    Processors { subtopology: String, nodes: Vec<Processor> }
+    GlobalStore { source: Processor, processor: Processor }
+    Processor {
+        name: String,
+        kind: i8,
+        sources: Vec<String>,
+        sink: Option<String>,
+        stores: Vec<String>,
+        successors: Vec<String>,
     }
     DescribedTopology { epoch: i32, subtopologies: Option<Vec<DescribedSubtopology>> }
     DescribedSubtopology {

@@ -206,8 +206,9 @@ impl Api {
             Self::ListOffsets => from(1, 11),
             Self::Metadata => from(0, 13),
             // librdkafka uses LZ4 only if version 0 is listed.
-            Self::FindCoordinator | Self::DescribeGroups => from(0, 6),
-            Self::ApiVersions | Self::AddOffsetsToTxn | Self::Heartbeat => from(0, 4),
+            // Version 6 of TxnOffsetCommit names topics by id.
+            Self::FindCoordinator | Self::DescribeGroups | Self::TxnOffsetCommit => from(0, 6),
+            Self::AddOffsetsToTxn | Self::Heartbeat => from(0, 4),
             // Version 10 of both names topics by id.
             Self::OffsetCommit => from(2, 10),
             Self::OffsetFetch => from(1, 10),
@@ -218,12 +219,11 @@ impl Api {
             | Self::ListGroups
             | Self::InitProducerId
             | Self::EndTxn
-            | Self::TxnOffsetCommit => from(0, 5),
+            | Self::ApiVersions => from(0, 5),
             Self::CreateTopics => from(2, 7),
             Self::DeleteTopics => from(1, 6),
             Self::DeleteRecords
             | Self::AlterConfigs
-            | Self::DeleteGroups
             | Self::ElectLeaders
             | Self::DescribeQuorum
             | Self::DescribeCluster
@@ -232,9 +232,10 @@ impl Api {
             | Self::UpdateFeatures => from(0, 2),
             Self::OffsetForLeaderEpoch => from(2, 4),
             Self::DescribeAcls | Self::CreateAcls | Self::DeleteAcls => from(1, 3),
-            Self::DescribeConfigs | Self::DescribeLogDirs => from(1, 4),
+            Self::DescribeConfigs => from(1, 4),
+            Self::DescribeLogDirs => from(1, 5),
             // Later versions of AddPartitionsToTxn are for the brokers of a Kafka cluster.
-            Self::CreatePartitions | Self::AddPartitionsToTxn => from(0, 3),
+            Self::CreatePartitions | Self::DeleteGroups | Self::AddPartitionsToTxn => from(0, 3),
             Self::ShareGroupHeartbeat | Self::ShareGroupDescribe | Self::WriteTxnMarkers => {
                 from(1, 1)
             }
@@ -246,6 +247,8 @@ impl Api {
             | Self::ConsumerGroupHeartbeat
             | Self::ConsumerGroupDescribe
             | Self::SaslHandshake
+            | Self::StreamsGroupHeartbeat
+            | Self::StreamsGroupDescribe
             | Self::DescribeShareGroupOffsets
             | Self::ListConfigResources => from(0, 1),
             Self::OffsetDelete
@@ -257,8 +260,6 @@ impl Api {
             | Self::DescribeTransactions
             | Self::GetTelemetrySubscriptions
             | Self::PushTelemetry
-            | Self::StreamsGroupHeartbeat
-            | Self::StreamsGroupDescribe
             | Self::AlterShareGroupOffsets
             | Self::DeleteShareGroupOffsets
             | Self::DescribeTopicPartitions => from(0, 0),

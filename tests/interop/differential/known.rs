@@ -137,7 +137,7 @@ fn served() -> Vec<Known> {
     let newer: &[(&[&str], &str)] = &[
         (&["24"], "later versions are for Kafka's nodes; here they use the peer port"),
         (&["27"], "the last version is for Kafka's nodes; here they use the peer port"),
-        (&["35"], "the last version is newer than what is decoded here"),
+        (&["18", "28", "42", "88", "89"], "the last version is one of Kafka 4.4"),
     ];
     let key = |key: &str, suffix, [kafka, walrus]: [&'static str; 2], why| {
         let path = format!("api_keys[{key}]{suffix}");

@@ -3,7 +3,7 @@
 use walrus_wire::{Api, kafka_protocol::messages::*};
 
 use super::{
-    Ask,
+    Ask, World,
     requests::{text, topic},
     row,
 };
@@ -30,11 +30,13 @@ fn markers() -> WriteTxnMarkersRequest {
         .with_markers(vec![WritableTxnMarker::default().with_topics(vec![named])])
 }
 
-fn offsets() -> TxnOffsetCommitRequest {
+pub(super) fn offsets(world: &World) -> TxnOffsetCommitRequest {
     use txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic};
     let missing = TxnOffsetCommitRequestPartition::default().with_partition_index(9);
-    let named =
-        TxnOffsetCommitRequestTopic::default().with_name(topic()).with_partitions(vec![missing]);
+    let named = TxnOffsetCommitRequestTopic::default()
+        .with_name(topic())
+        .with_topic_id(world.topic.0)
+        .with_partitions(vec![missing]);
     TxnOffsetCommitRequest::default()
         .with_transactional_id(id())
         .with_group_id(GroupId(text("g")))
@@ -94,7 +96,7 @@ fn transactions() -> Vec<(Api, Ask)> {
         ),
         row(
             Api::TxnOffsetCommit,
-            |_, _| offsets(),
+            |world, _| offsets(world),
             |r| vec![r.topics[0].partitions[0].error_code],
             &[3],
             TxnOffsetCommitRequest::default(),

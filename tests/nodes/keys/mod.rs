@@ -4,6 +4,7 @@
 
 mod ecosystem;
 mod groups;
+mod newest;
 mod queues;
 mod requests;
 mod table;

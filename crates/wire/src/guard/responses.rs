@@ -170,7 +170,7 @@ pub(super) static RESPONSES: &[Shape] = &[
     Shape { key: 17, name: "SaslHandshake", versions: Span(0, 1), flexible: FOREVER, fields: &[
         Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
         Field("Mechanisms", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String))] },
-    Shape { key: 18, name: "ApiVersions", versions: Span(0, 4), flexible: 3, fields: &[
+    Shape { key: 18, name: "ApiVersions", versions: Span(0, 5), flexible: 3, fields: &[
         Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
         Field("ApiKeys", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("ApiKey", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
@@ -293,11 +293,12 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
             Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))] },
-    Shape { key: 42, name: "DeleteGroups", versions: Span(0, 2), flexible: 2, fields: &[
+    Shape { key: 42, name: "DeleteGroups", versions: Span(0, 3), flexible: 2, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Results", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2))])))] },
+            Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+            Field("ErrorMessage", Span(3, FOREVER), Span(3, FOREVER), None, Kind::String)])))] },
     Shape { key: 43, name: "ElectLeaders", versions: Span(0, 2), flexible: 2, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ErrorCode", Span(1, FOREVER), NEVER, None, Kind::Fixed(2)),
@@ -426,15 +427,16 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("Host", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("Port", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
             Field("Rack", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))] },
-    Shape { key: 88, name: "StreamsGroupHeartbeat", versions: Span(0, 0), flexible: 0, fields: &[
+    Shape { key: 88, name: "StreamsGroupHeartbeat", versions: Span(0, 1), flexible: 0, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
         Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
         Field("MemberId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("MemberEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("HeartbeatIntervalMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-        Field("AcceptableRecoveryLag", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("AcceptableRecoveryLagLegacy", Span(0, 0), NEVER, None, Kind::Fixed(4)),
         Field("TaskOffsetIntervalMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("AcceptableRecoveryLag", Span(1, FOREVER), NEVER, None, Kind::Fixed(8)),
         Field("Status", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
             Field("StatusCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
             Field("StatusDetail", Span(0, FOREVER), NEVER, None, Kind::String)]))),
@@ -447,6 +449,7 @@ pub(super) static RESPONSES: &[Shape] = &[
         Field("WarmupTasks", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
             Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
             Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
+        Field("TopologyDescriptionRequired", Span(1, FOREVER), NEVER, None, Kind::Fixed(1)),
         Field("EndpointInformationEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("PartitionsByUserEndpoint", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
             Field("UserEndpoint", Span(0, FOREVER), NEVER, None, Kind::Struct(&[

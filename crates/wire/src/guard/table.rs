@@ -137,9 +137,11 @@ pub(super) static SHAPES: &[Shape] = &[
         Field("TypesFilter", Span(5, FOREVER), NEVER, None, Kind::Array(&Kind::String))] },
     Shape { key: 17, name: "SaslHandshake", versions: Span(0, 1), flexible: FOREVER, fields: &[
         Field("Mechanism", Span(0, FOREVER), NEVER, None, Kind::String)] },
-    Shape { key: 18, name: "ApiVersions", versions: Span(0, 4), flexible: 3, fields: &[
+    Shape { key: 18, name: "ApiVersions", versions: Span(0, 5), flexible: 3, fields: &[
         Field("ClientSoftwareName", Span(3, FOREVER), NEVER, None, Kind::String),
-        Field("ClientSoftwareVersion", Span(3, FOREVER), NEVER, None, Kind::String)] },
+        Field("ClientSoftwareVersion", Span(3, FOREVER), NEVER, None, Kind::String),
+        Field("ClusterId", Span(5, FOREVER), Span(5, FOREVER), None, Kind::String),
+        Field("NodeId", Span(5, FOREVER), NEVER, None, Kind::Fixed(4))] },
     Shape { key: 19, name: "CreateTopics", versions: Span(2, 7), flexible: 5, fields: &[
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
@@ -221,7 +223,7 @@ pub(super) static SHAPES: &[Shape] = &[
                 Field("PartitionIndexes", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
             Field("CoordinatorEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
             Field("TransactionVersion", Span(2, FOREVER), NEVER, None, Kind::Fixed(1))])))] },
-    Shape { key: 28, name: "TxnOffsetCommit", versions: Span(0, 5), flexible: 3, fields: &[
+    Shape { key: 28, name: "TxnOffsetCommit", versions: Span(0, 6), flexible: 3, fields: &[
         Field("TransactionalId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("ProducerId", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
@@ -230,7 +232,8 @@ pub(super) static SHAPES: &[Shape] = &[
         Field("MemberId", Span(3, FOREVER), NEVER, None, Kind::String),
         Field("GroupInstanceId", Span(3, FOREVER), Span(3, FOREVER), None, Kind::String),
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-            Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Name", Span(0, 5), NEVER, None, Kind::String),
+            Field("TopicId", Span(6, FOREVER), NEVER, None, Kind::Fixed(16)),
             Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
                 Field("CommittedOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
@@ -297,7 +300,7 @@ pub(super) static SHAPES: &[Shape] = &[
                 Field("BrokerIds", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))]))),
         Field("TimeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ValidateOnly", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))] },
-    Shape { key: 42, name: "DeleteGroups", versions: Span(0, 2), flexible: 2, fields: &[
+    Shape { key: 42, name: "DeleteGroups", versions: Span(0, 3), flexible: 2, fields: &[
         Field("GroupsNames", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String))] },
     Shape { key: 43, name: "ElectLeaders", versions: Span(0, 2), flexible: 2, fields: &[
         Field("ElectionType", Span(1, FOREVER), NEVER, None, Kind::Fixed(1)),
@@ -469,7 +472,7 @@ pub(super) static SHAPES: &[Shape] = &[
                     Field("FirstOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
                     Field("LastOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
                     Field("AcknowledgeTypes", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(1)))])))])))])))] },
-    Shape { key: 88, name: "StreamsGroupHeartbeat", versions: Span(0, 0), flexible: 0, fields: &[
+    Shape { key: 88, name: "StreamsGroupHeartbeat", versions: Span(0, 1), flexible: 0, fields: &[
         Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("MemberId", Span(0, FOREVER), NEVER, None, Kind::String),
         Field("MemberEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
@@ -527,9 +530,10 @@ pub(super) static SHAPES: &[Shape] = &[
             Field("Partition", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
             Field("Offset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8))]))),
         Field("ShutdownApplication", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))] },
-    Shape { key: 89, name: "StreamsGroupDescribe", versions: Span(0, 0), flexible: 0, fields: &[
+    Shape { key: 89, name: "StreamsGroupDescribe", versions: Span(0, 1), flexible: 0, fields: &[
         Field("GroupIds", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
-        Field("IncludeAuthorizedOperations", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))] },
+        Field("IncludeAuthorizedOperations", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
+        Field("IncludeTopologyDescription", Span(1, FOREVER), NEVER, None, Kind::Fixed(1))] },
     Shape { key: 90, name: "DescribeShareGroupOffsets", versions: Span(0, 1), flexible: 0, fields: &[
         Field("Groups", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
             Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),

@@ -94,6 +94,41 @@ fn the_decoder_reads_every_request_of_the_schemas_completely() {
 }
 
 #[test]
+fn our_own_messages_of_streams_groups_are_read_by_kafka_protocol() {
+    use kafka_protocol::{messages, protocol::Decodable};
+    use walrus_wire::streams;
+
+    fn read_as<M: Decodable>(own: &impl kafka_protocol::protocol::Encodable, version: i16) -> M {
+        let mut bytes = BytesMut::new();
+        own.encode(&mut bytes, version).unwrap();
+        let mut bytes = bytes.freeze();
+        let message = M::decode(&mut bytes, version).unwrap();
+        assert!(bytes.is_empty(), "version {version}");
+        message
+    }
+
+    let _alone = alone();
+    let heartbeat = streams::HeartbeatResponse {
+        acceptable_recovery_lag: 7,
+        endpoints_epoch: 9,
+        ..Default::default()
+    };
+    let group = streams::DescribedGroup {
+        description_status: 1,
+        assignor: Some("sticky".into()),
+        ..Default::default()
+    };
+    let described = streams::DescribeResponse { throttle_time_ms: 0, groups: vec![group] };
+    for (version, lag, status, assignor) in [(0, -1, 0, None), (1, 7, 1, Some("sticky"))] {
+        let read: messages::StreamsGroupHeartbeatResponse = read_as(&heartbeat, version);
+        assert_eq!((read.acceptable_recovery_lag, read.endpoint_information_epoch), (lag, 9));
+        let read: messages::StreamsGroupDescribeResponse = read_as(&described, version);
+        assert_eq!(read.groups[0].topology_description_status, status);
+        assert_eq!(read.groups[0].assignor_name.as_deref(), assignor);
+    }
+}
+
+#[test]
 fn response_lengths_are_checked_against_the_remaining_bytes() {
     let _alone = alone();
     let seed = seeds::one();

@@ -222,7 +222,7 @@ fn tools() -> Vec<Case> {
         }),
         case("list groups of another type", &[5], coordinator, |_| list(&[], &["consumer"])),
         case("delete an unknown group", ALL, coordinator, |s| delete(&[&s.group])),
-        case("delete a group with members", &[0, 2], stable, |s| delete(&[&s.group])),
+        case("delete a group with members", &[0, 2, 3], stable, |s| delete(&[&s.group])),
         case("delete a group that its members left", &[2], left, |s| delete(&[&s.group])),
         case("delete a group that only committed", &[0, 2], committed, |s| delete(&[&s.group])),
         case("delete a group without a name", &[0, 2], coordinator, |_| delete(&[&group("")])),

@@ -260,7 +260,7 @@ fn finding() -> Vec<Case> {
             if s.version >= 4 { request.with_allow_auto_topic_creation(true) } else { request }
         }),
         case("what is served", &[0, 1, 2], nothing, |_| ApiVersionsRequest::default()),
-        case("what is served", &[3, 4], nothing, |_| {
+        case("what is served", &[3, 4, 5], nothing, |_| {
             ApiVersionsRequest::default()
                 .with_client_software_name(text("differential"))
                 .with_client_software_version(text("1"))

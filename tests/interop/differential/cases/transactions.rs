@@ -56,7 +56,9 @@ fn add_offsets(scene: &Scene, epoch: i16) -> AddOffsetsToTxnRequest {
 
 fn commit_offset(scene: &Scene, epoch: i16) -> TxnOffsetCommitRequest {
     let part = TxnOffsetCommitRequestPartition::default().with_committed_offset(7);
-    let topic = TxnOffsetCommitRequestTopic::default().with_name(scene.topic.clone());
+    let topic = TxnOffsetCommitRequestTopic::default()
+        .with_name(scene.topic.clone())
+        .with_topic_id(scene.topic_id);
     TxnOffsetCommitRequest::default()
         .with_transactional_id(id(scene))
         .with_producer_id(scene.producer)
@@ -187,8 +189,14 @@ pub(super) fn cases() -> Vec<Case> {
         case("commit an offset in a transaction", ALL, ongoing, |s| commit_offset(s, 0)),
         case("commit an offset without a transaction", ALL, empty, |s| commit_offset(s, 0)),
         case("commit an offset with a fenced epoch", ALL, fenced, |s| commit_offset(s, 0)),
-        case("commit an offset as an unknown member", &[3], ongoing, |s| {
+        case("commit an offset as an unknown member", &[3, 6], ongoing, |s| {
             commit_offset(s, 0).with_member_id(text("nobody")).with_generation_id_or_member_epoch(1)
+        }),
+        case("commit an offset of an unknown topic", &[5, 6], ongoing, |s| {
+            let mut request = commit_offset(s, 0);
+            request.topics[0].name = TopicName(text("not-there"));
+            request.topics[0].topic_id = uuid::Uuid::from_u128(7);
+            request
         }),
         case("fetch an offset of an open transaction", &[7], ongoing, stable_offset),
         case("fetch an offset of a committed transaction", &[7], committed, stable_offset),

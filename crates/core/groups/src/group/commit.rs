@@ -120,10 +120,6 @@ impl Group {
             return if in_transaction { Ok(()) } else { Err(GroupError::UnknownMember) };
         }
         if let Some(checked) = self.check_member_epoch(identity, offsets) {
-            if in_transaction && checked == Err(GroupError::StaleEpoch) {
-                // Producers know only the classic error.
-                return Err(GroupError::IllegalGeneration);
-            }
             return checked;
         }
         self.check_member(identity.member, identity.instance)?;

@@ -11,6 +11,9 @@ use std::{
 
 use crate::records::{Role, Task};
 
+/// The name that Kafka has for an assignor with these rules.
+pub(super) const NAME: &str = "sticky";
+
 /// The tasks of one thread.
 pub(super) type Tasks = BTreeMap<Task, Role>;
 

@@ -8,7 +8,10 @@ use walrus_wire::streams::{
     EndpointPartitions, InternalTopic, Partitions, Subtopology, TaskIds,
 };
 
-use super::{Endpoints, StreamsGroup, assignor::Tasks};
+use super::{
+    Endpoints, StreamsGroup,
+    assignor::{self, Tasks},
+};
 use crate::{
     State,
     records::{Role, Seat, Thread},
@@ -126,6 +129,7 @@ impl StreamsGroup {
     pub(crate) fn described(&self) -> DescribedGroup {
         let members = self.roster.seats.iter().map(|(id, seat)| self.described_member(id, seat));
         DescribedGroup {
+            assignor: Some(assignor::NAME.to_owned()),
             state: self.state().name().to_owned(),
             epoch: self.roster.epoch,
             target_epoch: self.roster.target_epoch,

@@ -13,6 +13,7 @@ use super::{
 };
 use crate::{
     access::Access,
+    codes::Refusal,
     net::replies::{Frames, Reply},
     throttle::Throttle,
 };
@@ -72,6 +73,21 @@ impl Head {
     /// Encodes a response that can be sent at once. If that fails, the connection is closed.
     pub fn ready<R: Encodable + HeaderVersion + Response>(&self, body: &R) -> Reply {
         body.report(&mut self.errors());
+        self.encode_ready(body)
+    }
+
+    /// The same for a response that rejects the whole request and has no field for the reason. The
+    /// ledger gets the reason all the same.
+    pub(crate) fn ready_because<R: Encodable + HeaderVersion>(
+        &self,
+        body: &R,
+        why: &Refusal,
+    ) -> Reply {
+        self.errors().of_request(why.code.code(), Some(&why.message));
+        self.encode_ready(body)
+    }
+
+    fn encode_ready<R: Encodable + HeaderVersion>(&self, body: &R) -> Reply {
         match response::encode(self.correlation_id, self.version, body) {
             Ok(frame) => Reply::Ready(frame.into()),
             Err(why) => {

@@ -83,11 +83,7 @@ macro_rules! each_partition {
     )+};
 }
 
-each_partition!(
-    messages::DeleteRecordsResponse,
-    messages::ListOffsetsResponse,
-    messages::TxnOffsetCommitResponse,
-);
+each_partition!(messages::DeleteRecordsResponse, messages::ListOffsetsResponse);
 
 /// For responses that have an error code with a message for each group.
 macro_rules! each_group {
@@ -267,7 +263,18 @@ impl Response for messages::LeaveGroupResponse {
 impl Response for messages::DeleteGroupsResponse {
     fn report(&self, errors: &mut Errors<'_>) {
         for group in &self.results {
-            errors.of(ResourceKind::Group, &group.group_id, group.error_code, None);
+            let message = group.error_message.as_deref();
+            errors.of(ResourceKind::Group, &group.group_id, group.error_code, message);
+        }
+    }
+}
+
+impl Response for messages::TxnOffsetCommitResponse {
+    fn report(&self, errors: &mut Errors<'_>) {
+        for topic in &self.topics {
+            for partition in &topic.partitions {
+                errors.of_topic_or_id(&topic.name, topic.topic_id, partition.error_code, None);
+            }
         }
     }
 }

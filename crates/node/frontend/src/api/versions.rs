@@ -1,5 +1,5 @@
 //! ApiVersions: the supported APIs and the feature level (KIP-584). Stores the client's software
-//! name (KIP-511).
+//! name (KIP-511), and tells a client that has reached another node than it wants (KIP-1242).
 //!
 //! `walrus_wire::versions` has the table, and the response to unsupported versions of this request,
 //! which always has version 0.
@@ -20,6 +20,7 @@ use walrus_wire::{
 
 use super::Head;
 use crate::{
+    codes::Refusal,
     frontend::Frontend,
     net::{client::Client, replies::Reply},
 };
@@ -28,6 +29,8 @@ use crate::{
 const SOFTWARE_SINCE: i16 = 3;
 /// The first version with features.
 const FEATURES_SINCE: i16 = 3;
+/// The node id in the request of a client that does not know which node it has reached.
+const ANY_NODE: i32 = -1;
 /// Kafka's features by which clients choose a protocol, with their level and what brings them.
 pub(crate) const KAFKA_FEATURES: &[(&str, i16, Feature)] = &[
     ("transaction.version", 2, Feature::Transactions),
@@ -45,7 +48,15 @@ pub(crate) fn begin(
     request: &ApiVersionsRequest,
 ) -> Reply {
     let response = respond(client, client_id, head.version, request);
-    if head.version < FEATURES_SINCE || response.error_code != 0 {
+    if response.error_code != 0 {
+        return head.ready(&response);
+    }
+    let identity = &frontend.broker.identity;
+    if let Err(why) = check_target(request, &identity.cluster.to_string(), identity.node.0) {
+        return head
+            .ready_because(&ApiVersionsResponse::default().with_error_code(why.code.code()), &why);
+    }
+    if head.version < FEATURES_SINCE {
         return head.ready(&response);
     }
     head.ready(&with_features(response, &frontend.broker.metadata()))
@@ -69,6 +80,27 @@ fn with_features(mut response: ApiVersionsResponse, metadata: &Metadata) -> ApiV
         response.finalized_features.push(key);
     }
     response.with_finalized_features_epoch(i64::try_from(metadata.applied()).unwrap_or(i64::MAX))
+}
+
+/// Checks that this is the node which the client wants. A client that bootstraps names none, and
+/// neither does a request before version 5.
+fn check_target(request: &ApiVersionsRequest, cluster: &str, node: i32) -> Result<(), Refusal> {
+    let wanted_node = request.node_id;
+    let why = match (request.cluster_id.as_deref(), wanted_node) {
+        (None, ANY_NODE) => return Ok(()),
+        (None, _) | (Some(_), ANY_NODE) => {
+            let why = "the request has only one of the cluster id and the node id";
+            return Err(Refusal::new(ResponseError::InvalidRequest, why));
+        }
+        (Some(wanted_cluster), _) if wanted_cluster != cluster => {
+            format!("the client wants a node of another cluster, and has reached n{node}")
+        }
+        _ if wanted_node != node => {
+            format!("the client wants n{wanted_node}, and has reached n{node}")
+        }
+        _ => return Ok(()),
+    };
+    Err(Refusal::new(ResponseError::RebootstrapRequired, why))
 }
 
 fn respond(
@@ -133,7 +165,7 @@ mod tests {
 
     #[test]
     fn every_version_gets_the_whole_table() {
-        for version in 0..=4 {
+        for version in 0..=5 {
             let (code, keys, client) = ask(version, "librdkafka", "2.12.1");
             assert_eq!((code, keys), (0, Api::ALL.len()), "version {version}");
             let said = (version >= SOFTWARE_SINCE).then(|| "librdkafka 2.12.1".to_owned());

@@ -265,6 +265,10 @@ kafka! {
             remedy "see walrusctl cluster health";
         CoordinatorLoadInProgress means "the coordinator is loading or busy",
             remedy "see walrusctl cluster health";
+        RebootstrapRequired means "the address at which the client expects one node leads to \
+            another node, or to another cluster",
+            remedy "check that each node advertises an address that leads only to itself; the \
+                client starts again from bootstrap.servers";
         UnstableOffsetCommit means "an open transaction has committed offsets of the group",
             remedy "let its producer end it: walrusctl txn list";
     }

@@ -28,7 +28,7 @@ impl Request {
     pub(super) fn action(self, resource: Option<&Resource>) -> String {
         let Some(resource) = resource else {
             return match self {
-                Self::Connection => "connect".to_owned(),
+                Self::Connection | Self::Kafka(Api::ApiVersions) => "connect".to_owned(),
                 Self::Login | Self::Kafka(Api::SaslHandshake | Api::SaslAuthenticate) => {
                     "log in".to_owned()
                 }

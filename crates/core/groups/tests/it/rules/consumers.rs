@@ -92,7 +92,7 @@ fn an_older_epoch_commits_only_partitions_that_the_member_has_had_since() {
         ("hb a has=t0", "a: 2 [t0]"),
         ("commit a t/0=5 gen=1", "a: ok"),
         ("commit a t/1=5 gen=1", "a: StaleEpoch"),
-        ("commit a t/1=5 gen=1 in=7", "a: IllegalGeneration"),
+        ("commit a t/1=5 gen=1 in=7", "a: StaleEpoch"),
         ("commit a t/0=5 gen=3", "a: StaleEpoch"),
         ("commit - t/0=5", "-: UnknownMember"),
         ("forget t/0", "-: Subscribed"),

@@ -1,4 +1,4 @@
-//! DescribeLogDirs, versions 1 to 4: the disks of this node and the size of each partition on
+//! DescribeLogDirs, versions 1 to 5: the disks of this node and the size of each partition on
 //! them. A partition may have segments on several.
 //!
 //! Sealed segments count with their size in the metadata if this node is one of their replicas,
@@ -55,6 +55,8 @@ fn offline(disk: &NodeDisk) -> DescribeLogDirsResult {
     DescribeLogDirsResult::default()
         .with_error_code(ResponseError::KafkaStorageError.code())
         .with_log_dir(StrBytes::from_string(disk.path.clone()))
+        // A cordoned directory is one that its operator keeps free of new partitions (KIP-1066).
+        .with_is_cordoned(matches!(disk.state, DiskState::Draining | DiskState::Drained))
 }
 
 fn describe(
@@ -157,8 +159,8 @@ fn bytes_of(
     held
 }
 
-/// `offset_lag` is 0: in Kafka it is the lag behind the high watermark, which a Walrus node knows
-/// only for partitions that it leads.
+/// `offset_lag` is 0, as in Kafka. There it is the lag behind the replica's own high watermark, which
+/// is never beyond its log end. Only the copy of a move between directories has a lag.
 fn partition(index: PartitionIndex, bytes: u64) -> DescribeLogDirsPartition {
     DescribeLogDirsPartition::default()
         .with_partition_index(index.0)
@@ -200,7 +202,7 @@ mod tests {
         );
         let result = DescribeLogDirsResult::default().with_topics(topics.clone());
         let response = DescribeLogDirsResponse::default().with_results(vec![result]);
-        for version in 1..=4 {
+        for version in 1..=5 {
             response::encode(1, version, &response).unwrap();
         }
         let sizes = |topic: &DescribeLogDirsTopic| {
@@ -208,6 +210,20 @@ mod tests {
             all.map(|partition| (partition.partition_index, partition.partition_size)).collect()
         };
         topics.iter().map(|topic| (topic.name.to_string(), sizes(topic))).collect()
+    }
+
+    #[test]
+    fn only_a_disk_that_its_operator_drains_is_cordoned() {
+        for (state, is_cordoned) in [
+            (DiskState::Online, false),
+            (DiskState::Full, false),
+            (DiskState::Failed, false),
+            (DiskState::Draining, true),
+            (DiskState::Drained, true),
+        ] {
+            let disk = NodeDisk { state, ..NodeDisk::default() };
+            assert_eq!(offline(&disk).is_cordoned, is_cordoned, "{state:?}");
+        }
     }
 
     #[test]

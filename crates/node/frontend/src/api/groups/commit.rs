@@ -8,7 +8,6 @@ use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
         OffsetCommitRequest, OffsetCommitResponse,
-        offset_commit_request::OffsetCommitRequestTopic,
         offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic},
     },
 };
@@ -74,11 +73,11 @@ pub async fn commit(
         Err(why) => Err(why),
     };
     let reset = reset.map(|reset| (reset, Arc::clone(frontend), client.connection.author()));
-    let is_known = head.version >= NOT_FOUND_SINCE;
-    let not_found = if is_known { GroupError::NotFound } else { GroupError::IllegalGeneration };
+    let unknown_to_client: &[GroupError] =
+        if head.version >= NOT_FOUND_SINCE { &[] } else { &[GroupError::NotFound] };
     match asked {
         Ok(asked) => Reply::later(async move {
-            let results = answer(asked, not_found).await;
+            let results = answer(asked, unknown_to_client).await;
             drop(cursor);
             if let Some((reset, frontend, author)) = reset
                 && let Ok(each) = &results
@@ -103,8 +102,7 @@ fn offsets_of(
             topic.name = name_of(&metadata, topic.topic_id).unwrap_or_default();
         }
     }
-    let has_name = |topic: &&OffsetCommitRequestTopic| !(is_by_id && topic.name.is_empty());
-    let offsets = request.topics.iter().filter(has_name).flat_map(|topic| {
+    let offsets = request.topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(|partition| NewOffset {
             topic: kept(&topic.name),
             partition: partition.partition_index,
@@ -113,26 +111,24 @@ fn offsets_of(
             metadata: kept_if(partition.committed_metadata.as_ref()).unwrap_or_default(),
         })
     });
-    let (named, offsets) = known(frontend, head, offsets);
-    let mut named = named.into_iter();
-    let places =
-        request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |_| topic));
-    let unknown = Some(ResponseError::UnknownTopicId);
-    let places: Places = places
-        .map(|topic| if has_name(&topic) { named.next().flatten() } else { unknown })
-        .collect();
-    (places, offsets)
+    known(frontend, head, offsets, is_by_id)
 }
 
-/// Keeps the offsets of partitions that exist and that the client may read.
+/// Keeps the offsets of partitions that exist and that the client may read. If the request names
+/// topics by id, an offset with an empty name is one whose id is unknown.
 pub(super) fn known(
     frontend: &Frontend,
     head: &Head,
     offsets: impl Iterator<Item = NewOffset>,
+    is_by_id: bool,
 ) -> (Places, Vec<NewOffset>) {
     let mut offsets: Vec<NewOffset> = offsets.collect();
     let mut places = Vec::with_capacity(offsets.len());
     for of_topic in offsets.chunk_by(|a, b| a.topic == b.topic) {
+        if is_by_id && of_topic[0].topic.is_empty() {
+            places.extend(of_topic.iter().map(|_| Some(ResponseError::UnknownTopicId)));
+            continue;
+        }
         let view = frontend.topic_for(&head.access, &of_topic[0].topic);
         places.extend(of_topic.iter().map(|offset| match &view {
             Ok(view) if view.topic.partition(PartitionIndex(offset.partition)).is_some() => None,
@@ -145,13 +141,19 @@ pub(super) fn known(
     (places, offsets)
 }
 
-/// Waits for the results. `not_found` is the error for a group that does not exist.
-pub(super) async fn answer(asked: PendingAnswer, not_found: GroupError) -> CommitResults {
+/// Waits for the results. An error that the version of the request lacks becomes
+/// `ILLEGAL_GENERATION`, which every client knows.
+pub(super) async fn answer(
+    asked: PendingAnswer,
+    unknown_to_client: &[GroupError],
+) -> CommitResults {
     match asked.answer().await {
         Ok(Answer::Commit(Ok(each))) => {
             Ok(each.into_iter().map(|outcome| outcome.map_err(|why| Refusal::from(&why))).collect())
         }
-        Ok(Answer::Commit(Err(GroupError::NotFound))) => Err(Refusal::from(&not_found)),
+        Ok(Answer::Commit(Err(why))) if unknown_to_client.contains(&why) => {
+            Err(Refusal::from(&GroupError::IllegalGeneration))
+        }
         Ok(Answer::Commit(Err(why))) => Err(Refusal::from(&why)),
         Ok(_) => Err(unexpected()),
         Err(why) => Err(Refusal::from(&why)),

@@ -1,4 +1,4 @@
-//! DeleteGroups, versions 0 to 2, and OffsetDelete. Responses are sent when the change is
+//! DeleteGroups, versions 0 to 3, and OffsetDelete. Responses are sent when the change is
 //! committed.
 
 use std::sync::Arc;
@@ -47,7 +47,8 @@ pub(crate) async fn delete(
             }
             let result = DeletableGroupResult::default()
                 .with_group_id(group)
-                .with_error_code(code(&outcome));
+                .with_error_code(code(&outcome))
+                .with_error_message(outcome.err().and_then(|why| why.words()));
             results.push(result);
         }
         head.frames(&DeleteGroupsResponse::default().with_results(results))

@@ -1,4 +1,7 @@
-//! StreamsGroupHeartbeat and StreamsGroupDescribe, version 0 (KIP-1071).
+//! StreamsGroupHeartbeat and StreamsGroupDescribe, versions 0 and 1 (KIP-1071).
+//!
+//! Like a Kafka without a plugin for them, a node never asks for the description of a topology
+//! (KIP-1331), so no client sends one.
 
 use walrus_groups::{Answer, GroupError, Tasked};
 use walrus_wire::{
@@ -22,6 +25,11 @@ use crate::{
     net::{client::Client, replies::Reply},
 };
 
+/// The acceptable recovery lag of a broker that has no warm-up tasks.
+const NO_RECOVERY_LAG: i64 = -1;
+/// The status of a description that was requested, and that the broker does not have.
+const DESCRIPTION_NOT_STORED: i8 = 1;
+
 /// Handles StreamsGroupHeartbeat.
 pub(crate) async fn heartbeat(
     frontend: &Frontend,
@@ -38,7 +46,7 @@ pub(crate) async fn heartbeat(
             ..HeartbeatResponse::default()
         },
     };
-    head.ready(&response)
+    head.ready(&HeartbeatResponse { acceptable_recovery_lag: NO_RECOVERY_LAG, ..response })
 }
 
 /// Passes a heartbeat to the coordinator, and creates the internal topics that the group lacks.
@@ -132,7 +140,12 @@ fn topic_spec(topic: InternalTopic) -> TopicSpec {
 pub(crate) async fn describe(frontend: &Frontend, head: Head, request: DescribeRequest) -> Reply {
     let mut groups = Vec::new();
     for group in request.groups {
-        let result = describe_group(frontend, &head, &group).await;
+        let mut result = describe_group(frontend, &head, &group).await;
+        if request.include_description
+            && let Ok(described) = &mut result
+        {
+            described.description_status = DESCRIPTION_NOT_STORED;
+        }
         let shows_operations = request.include_authorized_operations && result.is_ok();
         let authorized_operations = coordinator::operations(&head, &group, shows_operations);
         let described = result.unwrap_or_else(|why| DescribedGroup {

@@ -1,4 +1,4 @@
-//! TxnOffsetCommit, versions 0 to 5: offsets that take effect when their transaction is committed.
+//! TxnOffsetCommit, versions 0 to 6: offsets that take effect when their transaction is committed.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use walrus_wire::kafka_protocol::{
 
 use super::{
     commit::{self, CommitResults},
-    convert::{kept, kept_if},
+    convert::{kept, kept_if, name_of},
 };
 use crate::{
     api::{Head, quirks::Library, transactions},
@@ -31,19 +31,30 @@ use crate::{
 const ABORTABLE_SINCE: i16 = 4;
 /// The first version that adds the group's partition to the transaction (KIP-890).
 const ADDS_SINCE: i16 = 5;
+/// The first version that names topics by id (KIP-1319).
+const BY_ID_SINCE: i16 = 6;
+/// The first version with `GROUP_ID_NOT_FOUND` and `STALE_MEMBER_EPOCH`.
+const GROUP_ERRORS_SINCE: i16 = 6;
 
 /// Adds the offsets to the transaction. Unknown partitions get an error.
 pub async fn commit_in_transaction(
     frontend: &Arc<Frontend>,
     head: Head,
-    request: TxnOffsetCommitRequest,
+    mut request: TxnOffsetCommitRequest,
 ) -> Reply {
+    let is_by_id = head.version >= BY_ID_SINCE;
+    if is_by_id {
+        let metadata = frontend.broker.metadata();
+        for topic in &mut request.topics {
+            topic.name = name_of(&metadata, topic.topic_id).unwrap_or_default();
+        }
+    }
     let may = head.access.transactional_id(&request.transactional_id);
     let may = may.and_then(|()| head.access.group(&request.group_id));
     let may = may.and_then(|()| transactions::check_available(frontend, Library::Other));
     let (places, results) = match may {
         Ok(()) => {
-            let (places, offsets) = commit::known(frontend, &head, offsets(&request));
+            let (places, offsets) = commit::known(frontend, &head, offsets(&request), is_by_id);
             (places, add(frontend, &head, &request, offsets).await)
         }
         Err(refusal) => (Vec::new(), Err(refusal)),
@@ -58,6 +69,7 @@ pub async fn commit_in_transaction(
         });
         TxnOffsetCommitResponseTopic::default()
             .with_name(topic.name.clone())
+            .with_topic_id(topic.topic_id)
             .with_partitions(partitions.collect())
     });
     head.ready(&TxnOffsetCommitResponse::default().with_topics(topics.collect()))
@@ -110,7 +122,12 @@ async fn add(
         coordinator.commit_in(commit, Some(producer), waiter, at, out);
     });
     let asked = asked.await.map_err(|why| Refusal::from(&why))?;
-    commit::answer(asked, GroupError::IllegalGeneration).await
+    let unknown_to_client: &[GroupError] = if head.version >= GROUP_ERRORS_SINCE {
+        &[]
+    } else {
+        &[GroupError::NotFound, GroupError::StaleEpoch]
+    };
+    commit::answer(asked, unknown_to_client).await
 }
 
 fn offsets(request: &TxnOffsetCommitRequest) -> impl Iterator<Item = NewOffset> {
