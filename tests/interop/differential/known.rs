@@ -151,10 +151,14 @@ fn served() -> Vec<Known> {
     for (some, why) in newer {
         keys.extend(some.iter().map(|name| key(name, ".max_version", ["*", "*"], why)));
     }
-    let features = "the features of Kafka's own log of metadata, and of share and Streams groups";
-    for path in ["supported_features*", "finalized_features*"] {
-        keys.push(known(["what is served v*", path, "*", "*"], features));
-    }
+    keys.push(known(
+        ["what is served v*", "*_features[walrus.version]*", "absent", "*"],
+        "Walrus's own",
+    ));
+    keys.push(known(
+        ["what is served v3", "supported_features*", "absent", "*"],
+        "where the level 0 cannot be sent, the levels begin at 1; Kafka leaves the feature out",
+    ));
     keys
 }
 

@@ -1,4 +1,4 @@
-//! ApiVersions: the supported APIs and the feature level (KIP-584). Stores the client's software
+//! ApiVersions: the supported APIs and features (KIP-584). Stores the client's software
 //! name (KIP-511), and tells a client that has reached another node than it wants (KIP-1242).
 //!
 //! `walrus_wire::versions` has the table, and the response to unsupported versions of this request,
@@ -31,12 +31,44 @@ const SOFTWARE_SINCE: i16 = 3;
 const FEATURES_SINCE: i16 = 3;
 /// The node id in the request of a client that does not know which node it has reached.
 const ANY_NODE: i32 = -1;
-/// Kafka's features by which clients choose a protocol, with their level and what brings them.
-pub(crate) const KAFKA_FEATURES: &[(&str, i16, Feature)] = &[
-    ("transaction.version", 2, Feature::Transactions),
-    ("group.version", 1, Feature::ConsumerGroups),
-    ("share.version", 1, Feature::Queues),
-    ("streams.version", 1, Feature::Queues),
+/// The first version in which the supported levels of a feature may begin at 0 (KAFKA-17011).
+const LEVEL_0_SINCE: i16 = 4;
+
+/// A feature of Kafka. Clients choose their protocols by these, and tools read the version there.
+#[derive(Debug)]
+pub(crate) struct KafkaFeature {
+    pub name: &'static str,
+    /// The lowest level that Kafka lists as supported.
+    min: i16,
+    /// The only level that can be finalised.
+    pub level: i16,
+    /// What brings that level. Until then the feature is off. `None` if every cluster has it.
+    pub comes_with: Option<Feature>,
+}
+
+/// The features of Kafka 4.3, with the levels of a new cluster. Those of 4.4 would promise static
+/// members in Streams groups, and older tools have no name for its `metadata.version`.
+pub(crate) const KAFKA_FEATURES: &[KafkaFeature] = &[
+    // The levels are 3.3-IV3 and 4.3-IV0.
+    KafkaFeature { name: "metadata.version", min: 7, level: 30, comes_with: None },
+    // The voters of the metadata quorum can change.
+    KafkaFeature { name: "kraft.version", min: 0, level: 1, comes_with: None },
+    // Any replica with all committed records can become the leader.
+    KafkaFeature { name: "eligible.leader.replicas.version", min: 0, level: 1, comes_with: None },
+    KafkaFeature {
+        name: "transaction.version",
+        min: 0,
+        level: 2,
+        comes_with: Some(Feature::Transactions),
+    },
+    KafkaFeature {
+        name: "group.version",
+        min: 0,
+        level: 1,
+        comes_with: Some(Feature::ConsumerGroups),
+    },
+    KafkaFeature { name: "share.version", min: 0, level: 1, comes_with: Some(Feature::Queues) },
+    KafkaFeature { name: "streams.version", min: 0, level: 1, comes_with: Some(Feature::Queues) },
 ];
 
 /// Returns the supported versions and stores the client's software name.
@@ -59,27 +91,46 @@ pub(crate) fn begin(
     if head.version < FEATURES_SINCE {
         return head.ready(&response);
     }
-    head.ready(&with_features(response, &frontend.broker.metadata()))
+    head.ready(&with_features(response, head.version, &frontend.broker.metadata()))
 }
 
-/// The feature level as a feature of Kafka, and Kafka's own features that come with it.
-fn with_features(mut response: ApiVersionsResponse, metadata: &Metadata) -> ApiVersionsResponse {
-    let level = |level: FeatureLevel| i16::try_from(level.0).unwrap_or(i16::MAX);
+/// Adds Kafka's features, and the feature level of Walrus as one more.
+fn with_features(
+    mut response: ApiVersionsResponse,
+    version: i16,
+    metadata: &Metadata,
+) -> ApiVersionsResponse {
     let features = metadata.features();
-    let own =
-        (CONFIG, level(FeatureLevel::FIRST), level(FeatureLevel::NEWEST), level(features.level()));
-    let of_kafka = KAFKA_FEATURES.iter().filter(|(_, _, feature)| features.allows(*feature));
-    for (name, min, max, finalized) in
-        of_kafka.map(|&(name, level, _)| (name, level, level, level)).chain([own])
-    {
-        let name = StrBytes::from_static_str(name);
-        let supported = SupportedFeatureKey::default().with_name(name.clone());
-        response.supported_features.push(supported.with_min_version(min).with_max_version(max));
-        let key = FinalizedFeatureKey::default().with_name(name);
-        let key = key.with_min_version_level(finalized).with_max_version_level(finalized);
-        response.finalized_features.push(key);
+    let lowest = i16::from(version < LEVEL_0_SINCE);
+    for feature in KAFKA_FEATURES {
+        let KafkaFeature { name, min, level, comes_with } = *feature;
+        response.supported_features.push(supported(name, min.max(lowest), level));
+        if comes_with.is_none_or(|needed| features.allows(needed)) {
+            response.finalized_features.push(finalized(name, level));
+        }
     }
+    let number = |level: FeatureLevel| i16::try_from(level.0).unwrap_or(i16::MAX);
+    response.supported_features.push(supported(
+        CONFIG,
+        number(FeatureLevel::FIRST),
+        number(FeatureLevel::NEWEST),
+    ));
+    response.finalized_features.push(finalized(CONFIG, number(features.level())));
     response.with_finalized_features_epoch(i64::try_from(metadata.applied()).unwrap_or(i64::MAX))
+}
+
+fn supported(name: &'static str, min: i16, max: i16) -> SupportedFeatureKey {
+    SupportedFeatureKey::default()
+        .with_name(StrBytes::from_static_str(name))
+        .with_min_version(min)
+        .with_max_version(max)
+}
+
+fn finalized(name: &'static str, level: i16) -> FinalizedFeatureKey {
+    FinalizedFeatureKey::default()
+        .with_name(StrBytes::from_static_str(name))
+        .with_min_version_level(level)
+        .with_max_version_level(level)
 }
 
 /// Checks that this is the node which the client wants. A client that bootstraps names none, and
@@ -174,14 +225,26 @@ mod tests {
     }
 
     #[test]
-    fn every_version_with_features_can_encode_them() {
-        let metadata = Metadata::default();
-        for version in FEATURES_SINCE..=4 {
-            let response = with_features(api_versions(0), &metadata);
+    fn a_feature_is_supported_at_once_and_finalised_only_when_the_upgrade_brings_it() {
+        let response = with_features(api_versions(0), 5, &Metadata::default());
+        assert!(response.supported_features.contains(&supported("transaction.version", 0, 2)));
+        assert!(response.supported_features.contains(&supported(CONFIG, 1, 4)));
+        let expected = [
+            finalized("metadata.version", 30),
+            finalized("kraft.version", 1),
+            finalized("eligible.leader.replicas.version", 1),
+            finalized(CONFIG, 1),
+        ];
+        assert_eq!(response.finalized_features, expected);
+    }
+
+    #[test]
+    fn clients_that_fail_at_a_supported_level_of_0_get_none() {
+        for (version, lowest) in [(3, 1), (4, 0), (5, 0)] {
+            let response = with_features(api_versions(0), version, &Metadata::default());
             response::encode(1, version, &response).unwrap();
-            let [supported] = &response.supported_features[..] else { panic!("{response:?}") };
-            assert_eq!((supported.min_version, supported.max_version), (1, 4));
-            assert_eq!(response.finalized_features[0].max_version_level, 1);
+            let levels = response.supported_features.iter().map(|feature| feature.min_version);
+            assert_eq!(levels.min(), Some(lowest), "version {version}");
         }
     }
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use walrus_metadata::{FeatureLevel, features::CONFIG};
+use walrus_metadata::{Feature, FeatureLevel, features::CONFIG};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -51,7 +51,7 @@ pub(crate) async fn begin(
 enum InvalidLevel {
     #[error("unknown feature {0}: kafka-features describe lists those that Walrus has")]
     UnknownFeature(String),
-    #[error("{0} has only the level {1}")]
+    #[error("{0} has only the level {1} in Walrus, whose own upgrades are those of {CONFIG}")]
     OtherLevel(&'static str, i16),
     #[error(
         "{CONFIG} {0} is not supported: this node supports levels up to {newest}; upgrade all \
@@ -65,14 +65,13 @@ enum InvalidLevel {
 
 /// The requested level, if this version of Walrus can finalise it.
 fn wanted(update: &FeatureUpdateKey, finalized: FeatureLevel) -> Result<u16, InvalidLevel> {
-    if let Some(&(name, level, feature)) =
-        KAFKA_FEATURES.iter().find(|(name, ..)| *update.feature == **name)
-    {
+    if let Some(feature) = KAFKA_FEATURES.iter().find(|feature| *update.feature == *feature.name) {
+        if update.max_version_level != feature.level {
+            return Err(InvalidLevel::OtherLevel(feature.name, feature.level));
+        }
         // These come with a level of Walrus. No later one is finalised for them.
-        let is_served = update.max_version_level == level;
-        return is_served
-            .then_some(feature.since().max(finalized).0)
-            .ok_or(InvalidLevel::OtherLevel(name, level));
+        let needed = feature.comes_with.map_or(FeatureLevel::FIRST, Feature::since);
+        return Ok(needed.max(finalized).0);
     }
     if *update.feature != *CONFIG {
         return Err(InvalidLevel::UnknownFeature(update.feature.to_string()));
@@ -125,7 +124,9 @@ mod tests {
             ("transaction.version", 2, 1, Ok(2)),
             ("transaction.version", 2, 3, Ok(3)),
             ("transaction.version", 1, 2, Err("only the level 2")),
-            ("metadata.version", 2, 1, Err("unknown feature metadata.version")),
+            ("metadata.version", 30, 1, Ok(1)),
+            ("metadata.version", 29, 4, Err("only the level 30")),
+            ("luck.version", 2, 1, Err("unknown feature luck.version")),
         ] {
             let update = FeatureUpdateKey::default()
                 .with_feature(StrBytes::from_static_str(name))
