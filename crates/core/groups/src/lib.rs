@@ -80,10 +80,13 @@ pub const CURSOR_PREFIX: &str = "walrus.get.";
 /// computes it over UTF-16, without its sign, modulo the number of `partitions`.
 #[must_use]
 pub fn partition_of(group: &str, partitions: i32) -> i32 {
-    let hash = group
-        .encode_utf16()
-        .fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
-    (hash & i32::MAX) % partitions.max(1)
+    (java_hash(group) & i32::MAX) % partitions.max(1)
+}
+
+/// Java's `String.hashCode`.
+fn java_hash(text: &str) -> i32 {
+    text.encode_utf16()
+        .fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use std::{
 
 use walrus_wire::streams::{InternalTopic, Topology};
 
-use super::topology::{self, JoinedTopic, PartitionCounts};
+use super::topology::{self, JoinedTopic, PartitionCounts, Sizing};
 use crate::{Topics, records::Task};
 
 const TASKS_MAX: i64 = 20_000;
@@ -47,16 +47,37 @@ pub(super) enum Obstacle {
 pub(super) struct Names(Vec<String>);
 
 impl Layout {
+    /// Sizes the internal topics as Kafka does, unless those that exist fit only the other rule.
     pub(super) fn of(topology: &Topology, cluster: &dyn Topics) -> Self {
+        let as_kafka = Self::by_rule(topology, Sizing::AsKafka, cluster);
+        if as_kafka.has_wrong_partitions() {
+            let by_all_inputs = Self::by_rule(topology, Sizing::ByAllInputs, cluster);
+            if !by_all_inputs.has_wrong_partitions() {
+                return by_all_inputs;
+            }
+        }
+        as_kafka
+    }
+
+    fn by_rule(topology: &Topology, sizing: Sizing, cluster: &dyn Topics) -> Self {
         let mut layout = Self::default();
-        layout.obstacle = layout.fill(topology, cluster).err();
+        layout.obstacle = layout.fill(topology, sizing, cluster).err();
         layout
     }
 
+    const fn has_wrong_partitions(&self) -> bool {
+        matches!(self.obstacle, Some(Obstacle::WrongPartitions { .. }))
+    }
+
     /// Follows the records through the topology, and stops at the first obstacle.
-    fn fill(&mut self, topology: &Topology, cluster: &dyn Topics) -> Result<(), Obstacle> {
+    fn fill(
+        &mut self,
+        topology: &Topology,
+        sizing: Sizing,
+        cluster: &dyn Topics,
+    ) -> Result<(), Obstacle> {
         self.look_up_sources(topology, cluster)?;
-        topology::size_repartition_topics(topology, &mut self.partitions);
+        topology::size_repartition_topics(topology, sizing, &mut self.partitions);
         self.copartition(topology)?;
         let task_counts = self.task_counts(topology)?;
         self.size_changelogs(topology, &task_counts);

@@ -9,13 +9,24 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_wire::streams::{Copartitioned, Subtopology, Topology};
 
-use crate::GroupError;
+use crate::{GroupError, java_hash};
 
 const SUBTOPOLOGIES_MAX: usize = 500;
 const TOPICS_MAX: usize = 5_000;
 
 /// The number of partitions that each topic has or needs, by name.
 pub(super) type PartitionCounts = BTreeMap<String, i32>;
+
+/// When a subtopology passes its number of tasks on to the repartition topics that it writes. The
+/// two rules differ only if it reads a repartition topic and another, smaller topic.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Sizing {
+    /// At its turn in Kafka's order, from those of its inputs that have a size by then. So an
+    /// application can take its internal topics from Kafka to Walrus, and back.
+    AsKafka,
+    /// When all its inputs have a size. Walrus 0.3.0 has created topics by this rule.
+    ByAllInputs,
+}
 
 /// One of several topics that are joined, and so need the same number of partitions.
 #[derive(Debug)]
@@ -66,7 +77,7 @@ fn validate_subtopology(subtopology: &Subtopology) -> Result<(), GroupError> {
 /// depend on their sizes, so each is taken to have one partition.
 fn sources_reach_all_inputs(topology: &Topology) -> bool {
     let mut counts: PartitionCounts = sources(topology).map(|name| (name.clone(), 1)).collect();
-    size_repartition_topics(topology, &mut counts);
+    size_repartition_topics(topology, Sizing::AsKafka, &mut counts);
     let mut inputs = topology.subtopologies.iter().flat_map(Subtopology::inputs);
     inputs.all(|name| counts.contains_key(name))
 }
@@ -78,7 +89,11 @@ pub(super) fn sources(topology: &Topology) -> impl Iterator<Item = &String> {
 
 /// Adds the repartition topics to `counts`, which has the source topics. Each gets the partitions
 /// that it declares, or else one for each task that writes to it.
-pub(super) fn size_repartition_topics(topology: &Topology, counts: &mut PartitionCounts) {
+pub(super) fn size_repartition_topics(
+    topology: &Topology,
+    sizing: Sizing,
+    counts: &mut PartitionCounts,
+) {
     for subtopology in &topology.subtopologies {
         for topic in &subtopology.repartition_sources {
             if topic.partitions > 0 {
@@ -86,14 +101,52 @@ pub(super) fn size_repartition_topics(topology: &Topology, counts: &mut Partitio
             }
         }
     }
-    let mut waiting: Vec<&Subtopology> = topology.subtopologies.iter().collect();
-    while let Some(index) = next_to_size(&waiting, counts) {
-        let subtopology = waiting.remove(index);
-        let tasks = task_count(subtopology, counts).unwrap_or(0);
-        for sink in &subtopology.repartition_sinks {
-            counts.entry(sink.clone()).or_insert(tasks);
+    match sizing {
+        Sizing::AsKafka => size_in_rounds(in_order_of_kafka(topology), counts),
+        Sizing::ByAllInputs => {
+            let mut waiting: Vec<&Subtopology> = topology.subtopologies.iter().collect();
+            while let Some(index) = next_to_size(&waiting, counts) {
+                size_sinks(waiting.remove(index), counts);
+            }
         }
     }
+}
+
+/// Goes through the subtopologies again and again, until a round finds none with a sized input.
+fn size_in_rounds(mut waiting: Vec<&Subtopology>, counts: &mut PartitionCounts) {
+    loop {
+        let mut later = Vec::new();
+        for &subtopology in &waiting {
+            if task_count(subtopology, counts).is_some() {
+                size_sinks(subtopology, counts);
+            } else {
+                later.push(subtopology);
+            }
+        }
+        if later.len() == waiting.len() {
+            return;
+        }
+        waiting = later;
+    }
+}
+
+fn size_sinks(subtopology: &Subtopology, counts: &mut PartitionCounts) {
+    let tasks = task_count(subtopology, counts).unwrap_or(0);
+    for sink in &subtopology.repartition_sinks {
+        counts.entry(sink.clone()).or_insert(tasks);
+    }
+}
+
+/// Kafka keeps the subtopologies in a Java `HashMap` by id, and visits them bucket by bucket. Such a
+/// map has 16 buckets, and doubles them while it is more than three quarters full.
+fn in_order_of_kafka(topology: &Topology) -> Vec<&Subtopology> {
+    let mut subtopologies: Vec<&Subtopology> = topology.subtopologies.iter().collect();
+    let buckets = (subtopologies.len() * 4).div_ceil(3).next_power_of_two().max(16);
+    subtopologies.sort_by_cached_key(|subtopology| {
+        let hash = java_hash(&subtopology.id).cast_unsigned();
+        (hash ^ (hash >> 16)) as usize % buckets
+    });
+    subtopologies
 }
 
 /// The index of a subtopology whose number of tasks is known.

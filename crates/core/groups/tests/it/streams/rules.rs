@@ -313,6 +313,36 @@ fn a_topology_says_what_keeps_it_from_running() {
     }
 }
 
+/// Three subtopologies in a row, with these ids. The first reads 5 partitions. The second merges
+/// them with 2 more, and writes `last_topic`.
+fn merging(ids: [&str; 3], last_topic: &str) -> HeartbeatRequest {
+    let mut request = join("p", &format!("a5 >r5, b2 <r5 >{last_topic}, <{last_topic}"));
+    let subtopologies = &mut request.topology.as_mut().unwrap().subtopologies;
+    for (subtopology, id) in subtopologies.iter_mut().zip(ids) {
+        subtopology.id = id.into();
+    }
+    request
+}
+
+#[test]
+fn a_repartition_topic_is_created_with_the_size_that_kafka_gives_it() {
+    // In a Java map, "11" comes before "9", and "10" after it.
+    for (ids, expected) in
+        [(["0", "1", "2"], 5), (["1", "0", "2"], 2), (["9", "10", "2"], 5), (["9", "11", "2"], 2)]
+    {
+        let missing = Shard::new().beat(&merging(ids, "s")).unwrap().missing;
+        assert_eq!(missing[0].partitions, expected, "{ids:?}");
+    }
+}
+
+#[test]
+fn a_repartition_topic_from_kafka_or_from_an_earlier_walrus_keeps_its_size() {
+    for (existing, runs) in [("s2", true), ("s5", true), ("s3", false)] {
+        let response = Shard::new().beat(&merging(["1", "0", "2"], existing)).unwrap().response;
+        assert_eq!(response.status.unwrap().is_empty(), runs, "{existing}");
+    }
+}
+
 #[test]
 fn a_member_commits_with_an_old_epoch_for_a_task_that_it_has_kept_and_never_for_one_that_has_moved()
 {
