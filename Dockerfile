@@ -7,6 +7,8 @@
 #
 # docs/containers.md has more: clients elsewhere, upgrades, memory.
 #
+# The target `kafka` takes the place of apache/kafka and confluentinc/cp-kafka: docs/kafka-image.md.
+#
 # A write-ahead log through io_uring needs a seccomp profile that allows io_uring_setup,
 # io_uring_enter and io_uring_register. Where the container's forbids them, as Docker's default
 # does since version 25, walrusd says "no io_uring here" once and writes with pwrite and fdatasync.
@@ -27,7 +29,20 @@ RUN if command -v python3; then packages/sbom > /image/usr/local/share/doc/walru
     else echo "no python3: the image gets no bill of materials"; fi \
     && { cp --parents /etc/ssl/certs/ca-certificates.crt /image || echo "oauth.ca has to be set"; }
 
-FROM debian:bookworm-slim
+FROM debian:bookworm-slim AS kafka
+COPY --from=build /image/ /
+COPY packages/kafka-image /opt/kafka
+RUN bash /opt/kafka/install
+# User, volumes and port are those of the two images. Like them it has no entry point, so that a command
+# can be any script, and no health check, which an init container of the same image would fail.
+USER 1000:1000
+WORKDIR /home/appuser
+VOLUME /var/lib/kafka/data /etc/kafka/secrets
+EXPOSE 9092
+CMD ["/etc/kafka/docker/run"]
+
+# The last stage is the default target.
+FROM debian:bookworm-slim AS walrus
 RUN groupadd --gid 10001 walrus \
     && useradd --uid 10001 --gid 10001 --no-create-home --home-dir /var/lib/walrus \
         --shell /usr/sbin/nologin walrus \
