@@ -1,0 +1,52 @@
+"""packages/release makes files that can be checked, unpacked, installed and loaded."""
+
+import tarfile
+import tomllib
+from pathlib import Path
+
+from engine import HERE, Engine, until
+from fetched import need
+from scripts import await_ready
+
+ROOT = HERE.parents[2]
+VERSION = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+
+
+def programs_of(engine: Engine) -> Path:
+    return engine.scratch / "programs"
+
+
+def files_are_usable(engine: Engine) -> None:
+    need("dh")
+    out = engine.scratch / "release"
+    command: list[str | Path] = [ROOT / "packages/release", "--programs", programs_of(engine), "--out", out]
+    engine.run(command, seconds=1200)
+    again = engine.run(command, check=False)
+    assert again.returncode == 1 and "is not empty" in again.stderr, again
+
+    architecture = engine.run(["dpkg", "--print-architecture"]).stdout.strip()
+    unpacked = f"walrus-{VERSION}-linux-{architecture}"
+    package = f"walrus_{VERSION}_{architecture}.deb"
+    chart = f"walrus-{VERSION}.tgz"
+    images = [f"{name}-image-{VERSION}-{architecture}.tar.gz" for name in ("walrus", "walrus-kafka")]
+    files = sorted([f"{unpacked}.tar.gz", package, chart, *images])
+    assert sorted(file.name for file in out.iterdir()) == ["SHA256SUMS", *files]
+
+    def on_debian(script: str) -> list[str]:
+        return engine.docker("run", "--rm", f"--volume={out}:/release:ro", "--workdir=/release",
+                             "debian:bookworm-slim", "sh", "-ec", script).splitlines()
+    assert sorted(on_debian("sha256sum --check SHA256SUMS")) == sorted(f"{file}: OK" for file in files)
+    assert on_debian(f"tar -xf {unpacked}.tar.gz -C /opt; /opt/{unpacked}/walrusd --version") == [f"walrusd {VERSION}"]
+    # The engine cannot download ca-certificates, which the package depends on.
+    installed = on_debian(f"dpkg --install --ignore-depends=ca-certificates {package}; id -un walrus; walrusctl --version")
+    assert installed[-2:] == ["walrus", f"walrusctl {VERSION}"], installed
+    with tarfile.open(out / chart) as archive:
+        assert {"walrus/Chart.yaml", "walrus/templates/statefulset.yaml"} <= set(archive.getnames())
+
+    engine.docker("image", "rm", f"walrus:{VERSION}", f"walrus-kafka:{VERSION}")
+    for image in images:
+        engine.docker("load", "--input", out / image)
+    await_ready(engine, engine.docker("run", "--detach", f"walrus-kafka:{VERSION}").strip())
+    plain = engine.docker("run", "--detach", f"walrus:{VERSION}").strip()
+    until("the plain image's health check",
+          lambda: engine.docker("inspect", "--format={{.State.Health.Status}}", plain) == "healthy\n")
