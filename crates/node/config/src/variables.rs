@@ -50,7 +50,7 @@ impl Config {
             let name = name.to_str().filter(|name| name.starts_with("WALRUS_"))?;
             let is_known = named.contains_key(name)
                 || FOREIGN_VARIABLES.contains(&name)
-                || describes_a_service(name, value);
+                || import::describes_a_service(name, value);
             (!is_known).then_some(name)
         });
         let names: Vec<&str> =
@@ -67,14 +67,4 @@ impl Config {
             ));
         }
     }
-}
-
-/// Whether Kubernetes set the variable to describe a service. For a service `walrus` every
-/// container gets `WALRUS_SERVICE_HOST` and `WALRUS_PORT=tcp://10.0.0.1:9091`.
-pub(super) fn describes_a_service(name: &str, value: &OsStr) -> bool {
-    let is_url = value.to_str().is_some_and(|value| value.contains("://"));
-    name.ends_with("_SERVICE_HOST")
-        || name.contains("_SERVICE_PORT")
-        || name.contains("_PORT_")
-        || (name.ends_with("_PORT") && is_url)
 }

@@ -7,11 +7,8 @@ use std::{
 
 use walrus_admin_api::{properties::java_values, settings};
 
-use super::{reasons, values};
-use crate::variables::describes_a_service;
-
 /// Bitnami's image has this prefix before Kafka's settings.
-const BITNAMI: &str = "KAFKA_CFG_";
+pub(super) const BITNAMI: &str = "KAFKA_CFG_";
 
 /// One of Kafka's settings. It has no `Debug`, because the value may be a password.
 #[derive(Clone)]
@@ -111,15 +108,12 @@ fn kafka_name(variable: &str) -> Option<String> {
     Some(dotted.replace("...", "-").replace("..", "_"))
 }
 
-/// The variables that configure a Kafka broker. Those that applications have for their clients are
-/// not among them.
-pub(crate) fn broker_variables(env: &BTreeMap<OsString, OsString>) -> Vec<String> {
-    let mut variables = Vec::new();
-    for (name, Entry { label, .. }) in from_variables(env).entries {
-        let is_known = values::is_translated(&name) || reasons::is_of_brokers(&name);
-        if label.starts_with(BITNAMI) || is_known && !reasons::is_of_clients_too(&name) {
-            variables.push(label);
-        }
-    }
-    variables
+/// Whether Kubernetes set the variable to describe a service. For a service `walrus` every
+/// container gets `WALRUS_SERVICE_HOST` and `WALRUS_PORT=tcp://10.0.0.1:9091`.
+pub(crate) fn describes_a_service(name: &str, value: &OsStr) -> bool {
+    let is_url = value.to_str().is_some_and(|value| value.contains("://"));
+    name.ends_with("_SERVICE_HOST")
+        || name.contains("_SERVICE_PORT")
+        || name.contains("_PORT_")
+        || (name.ends_with("_PORT") && is_url)
 }

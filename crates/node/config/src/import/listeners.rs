@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 
 use super::{
     given::Entry,
-    security::Protection,
     translation::{Input, Translation},
 };
-use crate::{CLIENT, ClientListener, Host, HostPort};
+use crate::{CLIENT, ClientAuth, ClientListener, Host, HostPort, Logins, Tls};
 
 const EVERY_ADDRESS: &str = "0.0.0.0";
 const KAFKAS_PORT: &str = "9092";
@@ -82,6 +81,14 @@ impl Listeners {
     pub(super) fn inter_broker(&self) -> Option<&Listener> {
         self.clients.iter().find(|listener| listener.name == self.inter_broker)
     }
+}
+
+/// What a listener demands of its clients.
+#[derive(Debug, Clone)]
+pub(super) struct Protection {
+    pub(super) tls: Tls,
+    pub(super) logins: Logins,
+    pub(super) client_auth: ClientAuth,
 }
 
 /// The name of a listener with one of its addresses.

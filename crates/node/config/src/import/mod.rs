@@ -20,22 +20,12 @@ mod values;
 
 use std::{collections::BTreeMap, ffi::OsString};
 
-pub(crate) use self::given::broker_variables;
-use self::translation::{Input, Translation};
-
-/// The settings of a node that correspond to those of a Kafka broker.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Imported {
-    /// A file that `--config` accepts.
-    pub yaml: String,
-    /// One sentence for each setting that is left out or has changed its meaning.
-    pub notes: Vec<String>,
-}
-
-/// Kafka's settings are invalid, or a node would not do what they promise.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("Kafka's settings cannot be translated:\n  {}", .0.join("\n  "))]
-pub struct Untranslatable(Vec<String>);
+pub(crate) use self::given::describes_a_service;
+pub use self::translation::{Imported, Untranslatable};
+use self::{
+    given::{BITNAMI, Entry},
+    translation::{Input, Translation},
+};
 
 /// Translates the text of a `server.properties`.
 ///
@@ -74,4 +64,17 @@ fn translate(mut translation: Translation) -> Result<Imported, Untranslatable> {
         values::shrink_log(&mut translation);
     }
     translation.finish()
+}
+
+/// The variables that configure a Kafka broker. Those that applications have for their clients are
+/// not among them.
+pub(crate) fn broker_variables(env: &BTreeMap<OsString, OsString>) -> Vec<String> {
+    let mut variables = Vec::new();
+    for (name, Entry { label, .. }) in given::from_variables(env).entries {
+        let is_known = values::is_translated(&name) || reasons::is_of_brokers(&name);
+        if label.starts_with(BITNAMI) || is_known && !reasons::is_of_clients_too(&name) {
+            variables.push(label);
+        }
+    }
+    variables
 }

@@ -5,7 +5,7 @@
 //! has added them. Variables with security settings are rejected.
 
 use super::{
-    listeners::{self, Listener, Listeners, Protocol, words},
+    listeners::{self, Listener, Listeners, Protection, Protocol, words},
     reasons,
     translation::{Input, Translation},
 };
@@ -13,14 +13,6 @@ use crate::{ClientAuth, Login, Logins, Tls};
 
 /// Where the translated settings expect the certificates.
 const TLS_DIR: &str = "/etc/walrus/tls";
-
-/// What a listener demands of its clients.
-#[derive(Debug, Clone)]
-pub(super) struct Protection {
-    pub(super) tls: Tls,
-    pub(super) logins: Logins,
-    pub(super) client_auth: ClientAuth,
-}
 
 /// Sets the ports for clients with their protection.
 pub(super) fn translate(translation: &mut Translation, listeners: &Listeners) {
@@ -148,7 +140,7 @@ fn logins_of(translation: &mut Translation, listener: &Listener, mechanisms: &[S
             "PLAIN" if listener.protocol.has_tls() => Ok(Login::Plain),
             "PLAIN" => Err("Walrus accepts it only over TLS; its clients need SCRAM"),
             "OAUTHBEARER" => Err("fill in the section oauth, then add oauthbearer to the logins"),
-            _ => Err("Walrus does not have this mechanism; its clients need SCRAM"),
+            _ => Err("Walrus does not have this mechanism; its clients need another"),
         };
         match login {
             Ok(login) if logins.contains(&login) => {}

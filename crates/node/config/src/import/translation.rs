@@ -5,11 +5,24 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::{
-    Imported, Untranslatable,
     given::{Entry, Given},
     reasons,
 };
 use crate::{Config, Source, load::Listed};
+
+/// The settings of a node that correspond to those of a Kafka broker.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Imported {
+    /// A file that `--config` accepts.
+    pub yaml: String,
+    /// One sentence for each setting that is left out or has changed its meaning.
+    pub notes: Vec<String>,
+}
+
+/// Kafka's settings are invalid, or a node would not do what they promise.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("Kafka's settings cannot be translated:\n  {}", .0.join("\n  "))]
+pub struct Untranslatable(Vec<String>);
 
 /// Where Kafka's settings come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
