@@ -13,6 +13,11 @@ pub struct CompactionConfig {
     pub threads: u32,
 }
 
+impl CompactionConfig {
+    pub const THREADS_MAX: u32 = 16;
+    pub const MEMORY_MIB_MAX: u32 = 65_536;
+}
+
 impl Default for CompactionConfig {
     fn default() -> Self {
         Self { mib_per_second: 500, memory_mib: 64, threads: 1 }
@@ -35,14 +40,14 @@ impl Section for CompactionConfig {
                 "Memory for the keys of all partitions that are being compacted, in MiB",
                 "The default holds 1.4 million keys. More keys go to scratch files in the data \
                  folder, 24 bytes each, so any number of keys is compacted in one run.",
-                whole(memory_mib, 1..=65_536),
+                whole(memory_mib, 1..=Self::MEMORY_MIB_MAX),
             ),
             Setting::new(
                 "compaction.threads",
                 "Most partitions that a node compacts at once",
                 "The default is one for each eight cores, from 1 to 4. They share \
                  compaction.mib-per-second and compaction.memory-mib.",
-                whole(threads, 1..=16),
+                whole(threads, 1..=Self::THREADS_MAX),
             ),
         ]
     }

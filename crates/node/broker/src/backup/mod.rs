@@ -26,7 +26,10 @@ pub mod writer;
 use std::sync::Arc;
 
 use self::common::Backup;
-pub use self::sweeper::{is_purged, purge};
+pub use self::{
+    sweeper::{is_purged, purge},
+    uploads::UPLOAD_RATE_CONFIG,
+};
 use crate::Broker;
 
 /// Runs until the broker stops. Does nothing while the cluster has no bucket.

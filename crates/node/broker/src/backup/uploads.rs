@@ -22,6 +22,9 @@ use super::{
 };
 use crate::{Broker, bucket::BucketFailure, partition::aborted::sealed_state, replica::Pace};
 
+/// Kafka's dynamic broker config for the rate of uploads.
+pub const UPLOAD_RATE_CONFIG: &str = "remote.log.manager.copy.max.bytes.per.second";
+
 /// The segments that a broker keeps in view; the others follow when these are uploaded.
 const DUE_MAX: usize = 4_096;
 /// Uploads between two searches, so that new segments of internal topics wait little.
@@ -79,6 +82,14 @@ fn stored_bytes(broker: &Broker) -> u64 {
 
 /// The limit of uploads, after the node has stored `bytes` in the time `within`.
 fn rate(broker: &Broker, bytes: u64, within: Duration) -> u64 {
+    let metadata = broker.metadata();
+    let set = metadata.node_config(broker.identity.node, UPLOAD_RATE_CONFIG);
+    // The greatest number is Kafka's default, which tools write for "not set".
+    if let Some(rate) = set.and_then(|rate| rate.parse::<u64>().ok())
+        && rate != i64::MAX.unsigned_abs()
+    {
+        return rate;
+    }
     match broker.settings().config.bucket.upload_mib_per_second {
         0 => {
             let ms = u64::try_from(within.as_millis()).unwrap_or(u64::MAX).max(1);

@@ -27,7 +27,10 @@ use walrus_metadata::{Chain, Command, Compact, CompactStep, Feature, Metadata};
 use walrus_types::{Offset, TopicPartition};
 
 use self::slot::{Round, Slot};
-pub use self::{output::answer, rate::RATE_CONFIG};
+pub use self::{
+    output::answer,
+    rate::{MEMORY_CONFIG, RATE_CONFIG, THREADS_CONFIG},
+};
 use crate::{Broker, INTERNAL_TOPICS, TopicView, partition::served::Served};
 
 /// Runs until the broker stops.
@@ -63,8 +66,9 @@ async fn compact_all_due(broker: &Arc<Broker>) {
     end_failed_runs(broker).await;
     let due = candidates(broker);
     broker.compactions.queue(due.iter().map(|(topic, id)| (&topic.topic.name, *id)));
+    let setting = broker.settings().config.compaction.threads;
     let round = Round {
-        threads: broker.settings().config.compaction.threads,
+        threads: rate::threads(&broker.metadata(), broker.identity.node, setting),
         due: due.len(),
         has_full_disk: !broker.controller.node_reports().full_disks.is_empty(),
         has_fault: broker.compactions.has_fault(),

@@ -16,7 +16,7 @@ use walrus_types::{Offset, SegmentId, TimestampMs};
 use super::{
     input::{Input, scratch_files},
     output::{Output, PIECE_BYTES},
-    rate::bytes_per_second,
+    rate::{bytes_per_second, memory_bytes},
     slot::Slot,
     worker::Worker,
 };
@@ -143,7 +143,9 @@ impl<'a> Run<'a> {
     }
 
     async fn mark(&mut self) -> Result<Marked, RunError> {
-        let node_bytes = u64::from(self.broker.settings().config.compaction.memory_mib) << 20;
+        let setting_mib = self.broker.settings().config.compaction.memory_mib;
+        let node_bytes =
+            memory_bytes(&self.broker.metadata(), self.broker.identity.node, setting_mib);
         let memory_bytes = usize::try_from(self.slot.share(node_bytes)).unwrap_or(1 << 20);
         let scratch = scratch_files(self.broker, self.slot);
         let mut marking = Marking::new(&self.plan, memory_bytes, scratch);
