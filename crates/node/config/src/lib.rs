@@ -16,6 +16,7 @@ mod audit;
 mod balance;
 mod bucket;
 mod client_listeners;
+mod client_network;
 mod compaction;
 mod contradictions;
 mod dev;

@@ -10,6 +10,7 @@ use walrus_host::net::lookup_host_blocking;
 use walrus_types::limits::{BATCH_BYTES_MAX, FRAME_BYTES_MAX};
 
 use super::{
+    client_network::ClientNetwork,
     kafka_kind::KafkaKind,
     setting::{Conflict, Section, Setting, Switch, ValueList, bytes, maybe, millis, parsed, whole},
 };
@@ -146,6 +147,8 @@ pub struct ClientConfig {
     pub request_bytes_max: u32,
     /// Largest request of the text protocol.
     pub text_frame_bytes_max: u32,
+    /// What depends on the rate of new connections, or on the address of a client.
+    pub network: ClientNetwork,
 }
 
 impl Default for ClientConfig {
@@ -159,6 +162,7 @@ impl Default for ClientConfig {
             idle_ms: 600_000,
             request_bytes_max: u32::try_from(FRAME_BYTES_MAX).expect("100 MiB fits 32 bits"),
             text_frame_bytes_max: 4 << 20,
+            network: ClientNetwork::default(),
         }
     }
 }
@@ -181,6 +185,7 @@ impl Section for ClientConfig {
             idle_ms,
             request_bytes_max,
             text_frame_bytes_max,
+            network,
         } = self;
         let mut settings = vec![
             Setting::new(
@@ -217,6 +222,7 @@ impl Section for ClientConfig {
             request_bytes_max,
             text_frame_bytes_max,
         ));
+        settings.extend(network.settings());
         settings
     }
 

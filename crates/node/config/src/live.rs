@@ -3,20 +3,26 @@
 
 use std::{
     collections::BTreeMap,
+    net::IpAddr,
     sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed},
     time::Duration,
 };
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use serde_json::Value;
 
-use super::{ClientConfig, Config, LogFilter, NodeConfig, Source, load::Listed};
+use super::{
+    ClientConfig, Config, LogFilter, NodeConfig, Source, client_network::ClientNetwork,
+    load::Listed,
+};
 
 /// The settings that SIGHUP changes: those of [`Live`] and the log filter. All others need a
 /// restart.
-const LIVE: [&str; 5] = [
+const LIVE: [&str; 7] = [
     "client.connections-max",
     "client.connections-per-ip-max",
+    "client.connections-per-ip-overrides",
+    "client.connections-per-second-max",
     "client.idle-ms",
     "log.filter",
     "node.stop-ms",
@@ -46,6 +52,7 @@ pub struct Live {
     connections_per_ip_max: AtomicU32,
     idle_ms: AtomicU64,
     stop_ms: AtomicU64,
+    network: RwLock<ClientNetwork>,
     layers: Mutex<Layers>,
 }
 
@@ -56,6 +63,7 @@ impl Default for Live {
             connections_per_ip_max: AtomicU32::new(0),
             idle_ms: AtomicU64::new(0),
             stop_ms: AtomicU64::new(0),
+            network: RwLock::default(),
             layers: Mutex::default(),
         };
         live.set(&ClientConfig::default(), &NodeConfig::default());
@@ -69,6 +77,7 @@ impl Live {
         self.connections_per_ip_max.store(client.connections_per_ip_max, Relaxed);
         self.idle_ms.store(client.idle_ms, Relaxed);
         self.stop_ms.store(node.stop_ms, Relaxed);
+        *self.network.write() = client.network.clone();
     }
 
     pub(super) fn reloaded(&self) -> Layer {
@@ -103,6 +112,19 @@ impl Live {
     pub fn connections_max(&self) -> (usize, usize) {
         let size = |limit: &AtomicU32| usize::try_from(limit.load(Relaxed)).unwrap_or(usize::MAX);
         (size(&self.connections_max), size(&self.connections_per_ip_max))
+    }
+
+    /// Most client connections at once from `address`, if it has a limit of its own.
+    pub fn connections_max_of(&self, address: IpAddr) -> Option<usize> {
+        let network = self.network.read();
+        let address = address.to_canonical();
+        let limit = network.address_limits.iter().rfind(|limit| limit.address == address)?;
+        Some(usize::try_from(limit.connections_max).unwrap_or(usize::MAX))
+    }
+
+    /// The time between two new client connections at the highest rate.
+    pub fn connection_interval(&self) -> Duration {
+        Duration::from_secs(1) / self.network.read().connections_per_second_max.max(1)
     }
 
     /// A client connection without a request for this long is closed.

@@ -1,4 +1,4 @@
-//! Accepts client connections, up to the limits in total and per IP address.
+//! Accepts client connections, up to the limits in total, per IP address and per second.
 
 use std::{
     collections::HashMap,
@@ -9,6 +9,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use tokio::time::{Instant, sleep};
 use tracing::{debug, warn};
 use walrus_admin_api::rejection::Caller;
 use walrus_config::{CLIENT, Live};
@@ -21,6 +22,8 @@ const BACKLOG: i32 = 1024;
 /// The pause after an error of `accept`, which usually means that the process has no free file
 /// descriptor.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
+/// After a pause, the connections of this time are accepted at once.
+const BURST: Duration = Duration::from_secs(1);
 
 /// Opens the port of a client listener.
 ///
@@ -81,6 +84,8 @@ pub struct Admission {
 struct Open {
     total: usize,
     by_address: HashMap<IpAddr, usize>,
+    /// When the connections so far would have been accepted, at even intervals and the highest rate.
+    paced_until: Option<Instant>,
 }
 
 /// A counted connection. Dropping this releases its place.
@@ -106,13 +111,29 @@ impl Admission {
         if open.total >= connections_max {
             return Err(LimitReached::Total(connections_max));
         }
-        let from_here = open.by_address.entry(address).or_default();
-        if *from_here >= per_address_max {
-            return Err(LimitReached::PerAddress(address, per_address_max));
+        let from_here = open.by_address.get(&address).copied().unwrap_or(0);
+        match self.limits.connections_max_of(address) {
+            Some(own_max) if from_here >= own_max => {
+                return Err(LimitReached::OfAddress(address, own_max));
+            }
+            None if from_here >= per_address_max => {
+                return Err(LimitReached::PerAddress(address, per_address_max));
+            }
+            Some(_) | None => {}
         }
-        *from_here += 1;
+        open.by_address.insert(address, from_here + 1);
         open.total += 1;
         Ok(Admitted { admission: Arc::clone(self), address })
+    }
+
+    /// Counts a new connection for `client.connections-per-second-max`, and returns how long it has
+    /// to wait.
+    fn take_turn(&self, now: Instant) -> Duration {
+        let interval = self.limits.connection_interval();
+        let mut open = self.open.lock();
+        let paced_until = open.paced_until.map_or(now, |until| until.max(now)) + interval;
+        open.paced_until = Some(paced_until);
+        paced_until.duration_since(now).saturating_sub(BURST)
     }
 
     /// Number of open connections.
@@ -130,6 +151,9 @@ pub enum LimitReached {
     /// `client.connections-per-ip-max`.
     #[error("{1} connections from {0} are open, the maximum (client.connections-per-ip-max)")]
     PerAddress(IpAddr, usize),
+    /// `client.connections-per-ip-overrides`.
+    #[error("{0} may have {1} connections at most (client.connections-per-ip-overrides)")]
+    OfAddress(IpAddr, usize),
 }
 
 impl Drop for Admitted {
@@ -145,7 +169,8 @@ impl Drop for Admitted {
     }
 }
 
-/// Accepts the next client. Connections over a limit are closed at once.
+/// Accepts the next client. Connections over a limit are closed at once. Those over the rate wait,
+/// and meanwhile further ones stay in the kernel's queue.
 pub async fn accept(
     listener: &TcpListener,
     admission: &Arc<Admission>,
@@ -158,6 +183,10 @@ pub async fn accept(
                     if let Err(error) = stream.set_nodelay(true) {
                         debug!(%peer, %error, "the client disconnected at once");
                         continue;
+                    }
+                    let wait = admission.take_turn(Instant::now());
+                    if !wait.is_zero() {
+                        sleep(wait).await;
                     }
                     return (stream, peer, admitted);
                 }
@@ -174,7 +203,7 @@ pub async fn accept(
                     %error,
                     "a client connection could not be accepted; the limit on open files may be too low"
                 );
-                tokio::time::sleep(ACCEPT_RETRY).await;
+                sleep(ACCEPT_RETRY).await;
             }
         }
     }
@@ -203,16 +232,41 @@ mod tests {
         }
     }
 
+    fn admission(settings: &str) -> Arc<Admission> {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        walrus_host::fs::write(file.path(), settings).unwrap();
+        let flags = Flags { config: Some(file.path().into()), ..Flags::default() };
+        let config = Config::load(&flags, &BTreeMap::new()).unwrap();
+        Admission::new(Arc::clone(&config.live))
+    }
+
+    #[test]
+    fn the_limit_of_an_address_replaces_that_for_all_addresses() {
+        let admission = admission(
+            "client: {connections-per-ip-max: 1, connections-per-ip-overrides: '10.0.0.1:3,10.0.0.2:0'}",
+        );
+        for (last_byte, expected) in [(1, 3), (2, 0), (3, 1)] {
+            let address = IpAddr::from([10, 0, 0, last_byte]);
+            let admitted: Vec<_> = (0..5).filter_map(|_| admission.admit(address).ok()).collect();
+            assert_eq!(admitted.len(), expected, "{address}");
+        }
+    }
+
+    #[test]
+    fn connections_over_the_rate_wait_for_their_turn() {
+        let admission = admission("client: {connections-per-second-max: 2}");
+        let start = Instant::now();
+        for (at_ms, wait_ms) in [(0, 0), (0, 0), (0, 500), (500, 500), (9_000, 0), (9_000, 0)] {
+            let wait = admission.take_turn(start + Duration::from_millis(at_ms));
+            assert_eq!(wait.as_millis(), wait_ms, "at {at_ms} ms");
+        }
+    }
+
     #[test]
     fn a_closed_connection_frees_its_place() {
         let here = IpAddr::from([127, 0, 0, 1]);
         let there = IpAddr::from([127, 0, 0, 2]);
-        let file = tempfile::NamedTempFile::new().unwrap();
-        let limits = "client:\n  connections-max: 3\n  connections-per-ip-max: 2\n";
-        walrus_host::fs::write(file.path(), limits).unwrap();
-        let flags = Flags { config: Some(file.path().into()), ..Flags::default() };
-        let config = Config::load(&flags, &BTreeMap::new()).unwrap();
-        let admission = Admission::new(Arc::clone(&config.live));
+        let admission = admission("client: {connections-max: 3, connections-per-ip-max: 2}");
         let first = admission.admit(here).unwrap();
         let _second = admission.admit(here).unwrap();
         assert!(admission.admit(here).unwrap_err().to_string().contains("127.0.0.1"));
