@@ -57,6 +57,9 @@ pub struct TopicStatus {
     /// The last five minutes.
     pub minutes: Flow,
     pub keeps: Keeps,
+    /// Whether it is compacted, also by default. Missing if the node is too old to report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compacted: Option<bool>,
     /// Client ids of the last five minutes.
     pub writers: BTreeSet<String>,
     pub readers: BTreeSet<String>,
@@ -161,7 +164,9 @@ impl TopicStatus {
     pub fn retention(&self) -> String {
         let Keeps { ms, bytes, segments } = self.keeps;
         let mut limits = Vec::new();
-        if self.configs.get("cleanup.policy").is_some_and(|policy| policy.contains("compact")) {
+        let policy = self.configs.get("cleanup.policy");
+        if self.compacted.unwrap_or_else(|| policy.is_some_and(|policy| policy.contains("compact")))
+        {
             limits.push("compact".to_owned());
         }
         limits.extend(ms.map(lasting));

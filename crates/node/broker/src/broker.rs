@@ -250,7 +250,7 @@ impl Broker {
         {
             return TopicView { topic: Arc::clone(topic), config: Arc::clone(config) };
         }
-        let config = Arc::new(settings.topics.with(topic.configs()));
+        let config = Arc::new(crate::topic_config::of(topic, &settings.topics));
         let entry = (Arc::clone(topic), settings, Arc::clone(&config));
         self.topic_configs.write().insert(topic.id, entry);
         TopicView { topic: Arc::clone(topic), config }

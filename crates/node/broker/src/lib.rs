@@ -50,6 +50,7 @@ mod scrub_stats;
 pub mod settings;
 mod start;
 pub mod tasks;
+pub mod topic_config;
 mod wait;
 mod waiting_events;
 mod watchers;

@@ -9,7 +9,7 @@ use walrus_queues::{DELAY_MS_MAX, Rules, UNFINISHED_MAX};
 use crate::{
     KafkaKind::{self, Boolean, Int},
     dynamic::Invalid,
-    groups::{HEARTBEAT_MS, SESSION_MS},
+    groups::{ASSIGNMENT_MS, HEARTBEAT_MS, SESSION_MS},
     setting::{Slot, Switch, maybe, millis, parsed, whole},
 };
 
@@ -90,16 +90,16 @@ impl GroupConfig {
             .follows("groups.consumer-heartbeat-ms");
         let session = |name, at| entry(name, Int, millis(at, SESSION_MS), "A member is removed after this time without a heartbeat")
             .follows("groups.consumer-session-ms");
-        let assignment = |name, at| entry(name, Int, millis(at, 0..=3_600_000_u32), "The least time between two new assignments");
+        let assignment = |name, at| entry(name, Int, millis(at, ASSIGNMENT_MS), "The least time between two new assignments");
         vec![
-            assignment("consumer.assignment.interval.ms", &mut limits.consumer_assignment_ms),
+            assignment("consumer.assignment.interval.ms", &mut limits.consumer_assignment_ms).follows("groups.consumer-assignment-ms"),
             beat("consumer.heartbeat.interval.ms", &mut limits.consumer_heartbeat_ms),
             session("consumer.session.timeout.ms", &mut limits.consumer_session_ms),
             entry("errors.deadletterqueue.copy.record.enable", Boolean, Switch(&mut queues.letters_have_record),
                 "Whether a dead letter has the key, the value and the headers of its record"),
             entry(DEAD_LETTER_TOPIC, KafkaKind::String, maybe(&mut queues.letters, "the name of a topic"),
                 "Gets a dead letter for each record that is rejected or has no attempt left"),
-            assignment("share.assignment.interval.ms", &mut limits.share.assignment_ms),
+            assignment("share.assignment.interval.ms", &mut limits.share.assignment_ms).follows("groups.share-assignment-ms"),
             entry("share.auto.offset.reset", KafkaKind::String, parsed(&mut queues.reset, "latest, earliest, or like by_duration:PT1H"),
                 "Where the group starts in a topic that it has not read yet"),
             entry("share.delivery.count.limit", Int, whole(&mut queues.deliveries_max, 1..=100),
@@ -114,7 +114,7 @@ impl GroupConfig {
             entry("share.renew.acknowledge.enable", Boolean, Switch(&mut queues.may_renew),
                 "Whether members may renew their locks"),
             session("share.session.timeout.ms", &mut limits.share.session_ms),
-            assignment("streams.assignment.interval.ms", &mut limits.streams.assignment_ms),
+            assignment("streams.assignment.interval.ms", &mut limits.streams.assignment_ms).follows("groups.streams-assignment-ms"),
             beat("streams.heartbeat.interval.ms", &mut limits.streams.heartbeat_ms),
             entry("streams.initial.rebalance.delay.ms", Int, millis(&mut limits.streams_delay_ms, 0..=3_600_000),
                 "How long a group that was empty waits for more members").follows("groups.initial-delay-ms"),
@@ -166,6 +166,17 @@ mod tests {
             table += &format!("| `{}` | {default} | {} |\n", entry.name, entry.doc);
         }
         walrus_testing::docs::check("groups.md", &[("configs", table)]);
+    }
+
+    #[test]
+    fn a_group_config_follows_the_setting_that_it_names() {
+        for named in GroupConfig::default().entries() {
+            let Some(key) = named.setting else { continue };
+            let config =
+                crate::Config::default().with(&[(key, "7000".into(), crate::Source::Cluster)]);
+            let mut group = GroupConfig::new(config.groups.limits(), &BTreeMap::new());
+            assert_eq!(group.entry(named.name).unwrap().value(), "7000", "{key}");
+        }
     }
 
     #[test]

@@ -35,6 +35,12 @@ pub struct GroupsConfig {
     pub consumer_session_ms: u32,
     /// Their heartbeat interval.
     pub consumer_heartbeat_ms: u32,
+    /// The least time between two new assignments of a consumer group.
+    pub consumer_assignment_ms: u32,
+    /// The same for a share group.
+    pub share_assignment_ms: u32,
+    /// The same for a Streams group.
+    pub streams_assignment_ms: u32,
     /// How the names of dead letter topics begin.
     pub letters_prefix: String,
     pub creates_letter_topics: bool,
@@ -42,6 +48,7 @@ pub struct GroupsConfig {
 
 pub(crate) const SESSION_MS: RangeInclusive<u32> = 100..=86_400_000;
 pub(crate) const HEARTBEAT_MS: RangeInclusive<u32> = 10..=86_400_000;
+pub(crate) const ASSIGNMENT_MS: RangeInclusive<u32> = 0..=3_600_000;
 
 impl Default for GroupsConfig {
     fn default() -> Self {
@@ -58,6 +65,9 @@ impl Default for GroupsConfig {
             spent_records_max: 100_000,
             consumer_session_ms: 45_000,
             consumer_heartbeat_ms: 5_000,
+            consumer_assignment_ms: 0,
+            share_assignment_ms: 0,
+            streams_assignment_ms: 0,
             letters_prefix: "dlq.".into(),
             creates_letter_topics: false,
         }
@@ -67,10 +77,10 @@ impl Default for GroupsConfig {
 impl GroupsConfig {
     /// These limits in the type of the group coordinator.
     pub fn limits(&self) -> GroupLimits {
-        let timing = Timing {
+        let timing = |assignment_ms| Timing {
             session_ms: self.consumer_session_ms,
             heartbeat_ms: self.consumer_heartbeat_ms,
-            assignment_ms: 0,
+            assignment_ms,
         };
         let length = |max: u32| usize::try_from(max).unwrap_or(usize::MAX);
         GroupLimits {
@@ -83,9 +93,9 @@ impl GroupsConfig {
             commit_timeout_ms: self.commit_timeout_ms,
             consumer_session_ms: self.consumer_session_ms,
             consumer_heartbeat_ms: self.consumer_heartbeat_ms,
-            consumer_assignment_ms: timing.assignment_ms,
-            share: timing,
-            streams: timing,
+            consumer_assignment_ms: self.consumer_assignment_ms,
+            share: timing(self.share_assignment_ms),
+            streams: timing(self.streams_assignment_ms),
             standbys: 0,
             streams_delay_ms: self.initial_delay_ms,
         }
@@ -107,11 +117,19 @@ impl Section for GroupsConfig {
             spent_records_max,
             consumer_session_ms,
             consumer_heartbeat_ms,
+            consumer_assignment_ms,
+            share_assignment_ms,
+            streams_assignment_ms,
             letters_prefix,
             creates_letter_topics,
         } = self;
         let mut settings = members([session_ms_min, session_ms_max, initial_delay_ms], members_max);
         settings.extend(consumers(consumer_session_ms, consumer_heartbeat_ms));
+        settings.extend(assignments([
+            consumer_assignment_ms,
+            share_assignment_ms,
+            streams_assignment_ms,
+        ]));
         settings.extend(letters(letters_prefix, creates_letter_topics));
         settings.extend(offsets(
             offsets_partitions,
@@ -207,6 +225,35 @@ fn consumers<'a>(session_ms: &'a mut u32, heartbeat_ms: &'a mut u32) -> [Setting
             millis(heartbeat_ms, HEARTBEAT_MS),
         )
         .kafka("group.consumer.heartbeat.interval.ms", KafkaKind::Int),
+    ]
+}
+
+/// The settings of the least time between two assignments, for each type of group.
+fn assignments([consumer_ms, share_ms, streams_ms]: [&mut u32; 3]) -> [Setting<'_>; 3] {
+    let advice = "With the default, a new member gets its partitions at once. Raise it if large \
+                  groups load their coordinator while many members join.";
+    [
+        Setting::new(
+            "groups.consumer-assignment-ms",
+            "Least time between two new assignments of a consumer group, in milliseconds",
+            advice,
+            millis(consumer_ms, ASSIGNMENT_MS),
+        )
+        .kafka("group.consumer.assignment.interval.ms", KafkaKind::Int),
+        Setting::new(
+            "groups.share-assignment-ms",
+            "Least time between two new assignments of a share group, in milliseconds",
+            advice,
+            millis(share_ms, ASSIGNMENT_MS),
+        )
+        .kafka("group.share.assignment.interval.ms", KafkaKind::Int),
+        Setting::new(
+            "groups.streams-assignment-ms",
+            "Least time between two new assignments of a Streams group, in milliseconds",
+            advice,
+            millis(streams_ms, ASSIGNMENT_MS),
+        )
+        .kafka("group.streams.assignment.interval.ms", KafkaKind::Int),
     ]
 }
 

@@ -12,10 +12,14 @@ const TOPIC_CONFIGS: [&str; 5] = [
     "retention.ms",
 ];
 
-const SETTINGS: [&str; 5] = [
+const SETTINGS: [&str; 9] = [
     "bucket.window-ms",
     "producers.expiration-ms",
     "segments.pruned-keep-ms",
+    "topics.compaction-lag-ms-max",
+    "topics.compaction-lag-ms-min",
+    "topics.delete-retention-ms",
+    "topics.local-retention-ms",
     "topics.retention-ms",
     "transactions.id-expiration-ms",
 ];

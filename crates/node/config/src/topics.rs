@@ -7,6 +7,7 @@ use walrus_types::limits::{BATCH_BYTES_MAX, TOPIC_PARTITIONS_MAX};
 use super::{
     kafka_kind::KafkaKind,
     setting::{Conflict, Section, Setting, Switch, bytes, millis, parsed, whole},
+    topic::ConfigDefaults,
 };
 
 /// When a batch is flushed to disk.
@@ -65,6 +66,8 @@ pub struct TopicsConfig {
     pub message_bytes_max: u32,
     /// `walrus.durability`. Only [`Durability::Fsync`] is available.
     pub durability: Durability,
+    /// The defaults for cleanup, compaction, timestamps and tiering.
+    pub config_defaults: ConfigDefaults,
 }
 
 impl Default for TopicsConfig {
@@ -79,6 +82,7 @@ impl Default for TopicsConfig {
             retention_generations: -1,
             message_bytes_max: 1_048_588,
             durability: Durability::default(),
+            config_defaults: ConfigDefaults::default(),
         }
     }
 }
@@ -95,6 +99,7 @@ impl Section for TopicsConfig {
             retention_generations,
             message_bytes_max,
             durability,
+            config_defaults,
         } = self;
         let batch_max = u32::try_from(BATCH_BYTES_MAX).expect("a batch limit fits 32 bits");
         let mut settings = vec![
@@ -140,31 +145,38 @@ impl Section for TopicsConfig {
                 bytes(message_bytes_max, 256..=batch_max),
             )
             .kafka("message.max.bytes", KafkaKind::Int),
-            Setting::new(
-                "topics.durability",
-                "When a batch counts as written: fsync, after it was flushed to disk; interval \
-                 and os are not available yet",
-                "The default is the only one that keeps acknowledged records after a power cut.",
-                parsed(durability, "fsync, interval or os"),
-            ),
+            durability_setting(durability),
         ];
         settings.extend(retention(retention_ms, retention_bytes, retention_generations));
+        settings.extend(config_defaults.settings());
         settings
     }
 
-    /// Refuses the weaker modes, which are not available yet: the node would be slower than the
-    /// setting suggests, and nobody would see why.
     fn conflicts(&self) -> Vec<Conflict> {
+        let mut found = Vec::from_iter(self.config_defaults.conflict());
         if self.durability == Durability::Fsync {
-            return Vec::new();
+            return found;
         }
+        // With a weaker mode the node would be slower than the setting suggests, and nobody would
+        // see why.
         let why = format!(
             "is {}, which is not available yet: remove the setting, and every record is flushed \
              to disk before it is acknowledged (fsync)",
             self.durability
         );
-        vec![Conflict { key: "topics.durability", why }]
+        found.push(Conflict { key: "topics.durability", why });
+        found
     }
+}
+
+fn durability_setting(durability: &mut Durability) -> Setting<'_> {
+    Setting::new(
+        "topics.durability",
+        "When a batch counts as written: fsync, after it was flushed to disk; interval and os are \
+         not available yet",
+        "The default is the only one that keeps acknowledged records after a power cut.",
+        parsed(durability, "fsync, interval or os"),
+    )
 }
 
 /// The settings of section `topics` that limit how much a topic keeps.

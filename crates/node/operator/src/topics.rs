@@ -71,12 +71,16 @@ pub(crate) async fn gather(
     let patience = if depth == Depth::Partitions { ask::QUICK } else { ask::ANSWER_MAX };
     let others = ask::others(&operator.broker, request, patience);
     let (own, others) = tokio::join!(here(operator, ids, depth), others);
-    let status = |topic: &&Arc<Topic>| TopicStatus {
-        topic: topic.name.to_string(),
-        partitions: topic.partitions().len() as u64,
-        keeps: keeps_of(&monitor::keep(&operator.broker.view(topic).config)),
-        configs: topic.configs().clone(),
-        ..TopicStatus::default()
+    let status = |topic: &&Arc<Topic>| {
+        let config = operator.broker.view(topic).config;
+        TopicStatus {
+            topic: topic.name.to_string(),
+            partitions: topic.partitions().len() as u64,
+            keeps: keeps_of(&monitor::keep(&config)),
+            compacted: Some(config.cleanup.compact),
+            configs: topic.configs().clone(),
+            ..TopicStatus::default()
+        }
     };
     let mut items: Vec<TopicStatus> = topics.iter().map(status).collect();
     for part in others.received.into_iter().flatten().chain(own) {

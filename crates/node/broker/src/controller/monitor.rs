@@ -63,7 +63,7 @@ async fn look(broker: &Arc<Broker>) {
         }
         let view = TopicView {
             topic: Arc::clone(topic),
-            config: Arc::new(defaults.with(topic.configs())),
+            config: Arc::new(crate::topic_config::of(topic, &defaults)),
         };
         for (index, chain) in topic.partitions() {
             let id = TopicPartition { topic: topic.id, partition: *index };

@@ -59,24 +59,18 @@ impl Copied {
             }
         }
         if !copied.is_of_walrus {
-            copied.add_timestamp_limits(&timestamp_limits, &defaults);
+            copied.add_timestamp_limits(&timestamp_limits);
         }
         copied
     }
 
     /// Gives the mirror the limits that are in force at a Kafka. There, the limit for both
     /// directions applies wherever the one for a direction is missing or unlimited.
-    fn add_timestamp_limits(&mut self, theirs: &BTreeMap<&str, i64>, defaults: &TopicConfig) {
-        for (name, default_ms) in [
-            (TIMESTAMP_AFTER, defaults.timestamp_after_max_ms),
-            (TIMESTAMP_BEFORE, defaults.timestamp_before_max_ms),
-        ] {
+    fn add_timestamp_limits(&mut self, theirs: &BTreeMap<&str, i64>) {
+        for name in [TIMESTAMP_AFTER, TIMESTAMP_BEFORE] {
             let own = theirs.get(name).filter(|limit_ms| **limit_ms != i64::MAX);
             let limit_ms = own.or(theirs.get(TIMESTAMP_DIFFERENCE)).copied().unwrap_or(i64::MAX);
-            // On a topic that sets the limit for both directions, that replaces the default.
-            if limit_ms != default_ms || self.configs.contains_key(TIMESTAMP_DIFFERENCE) {
-                self.configs.insert(name.to_owned(), limit_ms.to_string());
-            }
+            self.configs.insert(name.to_owned(), limit_ms.to_string());
         }
     }
 }
@@ -96,6 +90,12 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_mirror_does_not_inherit_the_cleanup_policy_of_its_own_cluster() {
+        let configs = Copied::of([("cleanup.policy", "delete", false)].into_iter()).configs;
+        assert_eq!(configs["cleanup.policy"], "delete");
+    }
+
+    #[test]
     fn a_mirror_gets_the_timestamp_limits_that_are_in_force_at_its_source() {
         let never = "9223372036854775807";
         let hour = "3600000";
@@ -104,12 +104,12 @@ mod tests {
         let both = |value| (TIMESTAMP_DIFFERENCE, value, false);
         let walrus = ("walrus.rollover.leader", "keep", false);
         for (source, theirs, expected_after, expected_before) in [
-            ("Kafka 2.8", vec![both(never)], Some(never), None),
+            ("Kafka 2.8", vec![both(never)], Some(never), Some(never)),
             ("Kafka 2.8 with a limit", vec![both("5")], Some("5"), Some("5")),
-            ("Kafka 3.6", vec![after(never), before(never), both(never)], Some(never), None),
+            ("Kafka 3.6", vec![after(never), before(never), both(never)], Some(never), Some(never)),
             ("Kafka 3.6, mixed", vec![after(never), before("7"), both("5")], Some("5"), Some("7")),
             ("Kafka 3.6, an hour", vec![after(hour), both("5")], Some(hour), Some("5")),
-            ("Kafka 4", vec![after(hour), before(never)], None, None),
+            ("Kafka 4", vec![after(hour), before(never)], Some(hour), Some(never)),
             ("Walrus", vec![walrus, after(never), both("5")], Some(never), None),
         ] {
             let configs = Copied::of(theirs.into_iter()).configs;

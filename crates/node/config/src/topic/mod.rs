@@ -5,6 +5,7 @@
 //! rejected because it would break a guarantee. `values.rs` parses values as Kafka does.
 
 pub mod copied;
+mod defaults;
 mod table;
 mod tiering;
 pub mod validation;
@@ -18,6 +19,7 @@ use walrus_types::{limits, units};
 
 use self::table::Field;
 pub use self::{
+    defaults::ConfigDefaults,
     table::{
         CLEANUP_POLICY, ENTRIES, Entry, LEADER_RACKS, ROLLOVER_LEADER, Role, TAKES_LETTERS, entry,
         entry_of_broker,
@@ -296,36 +298,49 @@ impl Field {
 }
 
 impl TopicConfig {
+    /// Kafka's defaults, except for the fields that [`Self::defaults`] always takes from settings.
+    const BUILT_IN: Self = Self {
+        cleanup: Cleanup { compact: false, delete: true },
+        dirty_ppm: 500_000,
+        compaction_lag_min_ms: 0,
+        compaction_lag_max_ms: i64::MAX,
+        tombstone_ms: 86_400_000,
+        retention_ms: -1,
+        retention_bytes: -1,
+        retention_generations: -1,
+        is_tiered: false,
+        takes_letters: false,
+        copy_disabled: false,
+        local_retention_ms: -2,
+        local_retention_bytes: -2,
+        segment_bytes: 0,
+        segment_ms: 0,
+        segment_entries: 0,
+        batch_bytes_max: 0,
+        timestamp_type: TimestampType::CreateTime,
+        timestamp_before_max_ms: i64::MAX,
+        timestamp_after_max_ms: TIMESTAMP_AFTER_MAX_MS,
+        timestamp_difference_max_ms: i64::MAX,
+        min_insync_replicas: 0,
+        rollover_leader: None,
+        leader_racks: None,
+        key_validation: validation::Validation::OFF,
+        value_validation: validation::Validation::OFF,
+    };
+
     /// The values of a topic without configs of its own.
     pub fn defaults(config: &crate::Config) -> Self {
-        Self {
-            cleanup: Cleanup { compact: false, delete: true },
-            dirty_ppm: 500_000,
-            compaction_lag_min_ms: 0,
-            compaction_lag_max_ms: i64::MAX,
-            tombstone_ms: 86_400_000,
+        config.topics.config_defaults.over(Self {
             retention_ms: config.topics.retention_ms,
             retention_bytes: config.topics.retention_bytes,
             retention_generations: config.topics.retention_generations,
-            is_tiered: false,
-            takes_letters: false,
-            copy_disabled: false,
-            local_retention_ms: -2,
-            local_retention_bytes: -2,
             segment_bytes: config.segments.bytes_max.into(),
             segment_ms: config.segments.age_ms_max,
             segment_entries: config.segments.entries_max.into(),
             batch_bytes_max: config.topics.message_bytes_max.into(),
-            timestamp_type: TimestampType::CreateTime,
-            timestamp_before_max_ms: i64::MAX,
-            timestamp_after_max_ms: TIMESTAMP_AFTER_MAX_MS,
-            timestamp_difference_max_ms: i64::MAX,
             min_insync_replicas: config.topics.min_insync_replicas.into(),
-            rollover_leader: None,
-            leader_racks: None,
-            key_validation: validation::Validation::OFF,
-            value_validation: validation::Validation::OFF,
-        }
+            ..Self::BUILT_IN
+        })
     }
 
     /// These defaults with the configs of a topic, which passed [`check`] when they were set. For

@@ -172,6 +172,7 @@ pub const ENTRIES: &[Entry] = &[
          only DeleteRecords removes records.",
     )
     .broker("log.cleanup.policy")
+    .setting("topics.cleanup-policy")
     .before(Word(&["delete"])),
     Entry::new(
         "compression.gzip.level",
@@ -218,7 +219,8 @@ pub const ENTRIES: &[Entry] = &[
         "How long a tombstone stays after its first compaction. A consumer that takes longer to \
          read the partition may miss that a key was deleted.",
     )
-    .broker("log.cleaner.delete.retention.ms"),
+    .broker("log.cleaner.delete.retention.ms")
+    .setting("topics.delete-retention-ms"),
     Entry::new(
         TAKES_LETTERS,
         KafkaKind::Boolean,
@@ -282,7 +284,8 @@ pub const ENTRIES: &[Entry] = &[
         "With remote.storage.enable: most bytes of a partition that stay on the nodes. The open and \
          the newest sealed segment always stay. -2: retention.bytes. -1: no limit.",
     )
-    .broker("log.local.retention.bytes"),
+    .broker("log.local.retention.bytes")
+    .setting("topics.local-retention-bytes"),
     Entry::new(
         "local.retention.ms",
         KafkaKind::Long,
@@ -291,7 +294,8 @@ pub const ENTRIES: &[Entry] = &[
         "With remote.storage.enable: a segment that the bucket has leaves the nodes when its newest \
          record is older than this, in milliseconds. -2: retention.ms. -1: no limit.",
     )
-    .broker("log.local.retention.ms"),
+    .broker("log.local.retention.ms")
+    .setting("topics.local-retention-ms"),
     Entry::new(
         "max.compaction.lag.ms",
         KafkaKind::Long,
@@ -300,7 +304,8 @@ pub const ENTRIES: &[Entry] = &[
         "The open segment of a compacted topic is sealed at this age, and the partition is \
          compacted whatever its dirty ratio is.",
     )
-    .broker("log.cleaner.max.compaction.lag.ms"),
+    .broker("log.cleaner.max.compaction.lag.ms")
+    .setting("topics.compaction-lag-ms-max"),
     Entry::new(
         MAX_MESSAGE_BYTES,
         KafkaKind::Int,
@@ -338,7 +343,8 @@ pub const ENTRIES: &[Entry] = &[
         "How far a producer's timestamp may be in the future, in milliseconds. Does not apply to \
          LogAppendTime.",
     )
-    .broker("log.message.timestamp.after.max.ms"),
+    .broker("log.message.timestamp.after.max.ms")
+    .setting("topics.timestamp-after-ms-max"),
     Entry::new(
         "message.timestamp.before.max.ms",
         KafkaKind::Long,
@@ -347,7 +353,8 @@ pub const ENTRIES: &[Entry] = &[
         "How far a producer's timestamp may be in the past, in milliseconds. Does not apply to \
          LogAppendTime.",
     )
-    .broker("log.message.timestamp.before.max.ms"),
+    .broker("log.message.timestamp.before.max.ms")
+    .setting("topics.timestamp-before-ms-max"),
     Entry::new(
         "message.timestamp.difference.max.ms",
         KafkaKind::Long,
@@ -366,7 +373,8 @@ pub const ENTRIES: &[Entry] = &[
         "Who sets the timestamps of records: CreateTime (the producer) or LogAppendTime (the \
          broker).",
     )
-    .broker("log.message.timestamp.type"),
+    .broker("log.message.timestamp.type")
+    .setting("topics.timestamp-type"),
     Entry::new(
         "min.cleanable.dirty.ratio",
         KafkaKind::Double,
@@ -375,7 +383,8 @@ pub const ENTRIES: &[Entry] = &[
         "A partition is compacted when this share of its sealed bytes was never compacted. Lower \
          values save space and cost more writes.",
     )
-    .broker("log.cleaner.min.cleanable.ratio"),
+    .broker("log.cleaner.min.cleanable.ratio")
+    .setting("topics.cleanable-ratio-min"),
     Entry::new(
         "min.compaction.lag.ms",
         KafkaKind::Long,
@@ -383,7 +392,8 @@ pub const ENTRIES: &[Entry] = &[
         number(|c| &mut c.compaction_lag_min_ms),
         "A segment is not compacted before its newest record has this age.",
     )
-    .broker("log.cleaner.min.compaction.lag.ms"),
+    .broker("log.cleaner.min.compaction.lag.ms")
+    .setting("topics.compaction-lag-ms-min"),
     Entry::new(
         "min.insync.replicas",
         KafkaKind::Int,

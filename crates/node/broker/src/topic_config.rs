@@ -1,0 +1,54 @@
+//! Which defaults an existing topic inherits.
+
+use std::collections::BTreeMap;
+
+use walrus_config::topic::TopicConfig;
+use walrus_metadata::Topic;
+
+use crate::INTERNAL_TOPICS;
+
+/// The values that apply to a topic under the `defaults` of the node.
+pub fn of(topic: &Topic, defaults: &TopicConfig) -> TopicConfig {
+    inherited(&topic.name, topic.configs(), defaults).with(topic.configs())
+}
+
+/// The defaults for the topic `name`, which sets the configs `set`.
+pub fn inherited(
+    name: &str,
+    set: &BTreeMap<String, String>,
+    defaults: &TopicConfig,
+) -> TopicConfig {
+    if INTERNAL_TOPICS.contains(&name) {
+        return defaults.for_internal_topics();
+    }
+    let mut inherited = defaults.clone();
+    // A request that would compact a tiered topic is rejected, but the files of nodes can still
+    // have such a default.
+    if defaults.cleanup.compact && defaults.with(set).is_tiered {
+        inherited.cleanup.compact = false;
+    }
+    inherited
+}
+
+#[cfg(test)]
+mod tests {
+    use walrus_config::Config;
+
+    use super::*;
+    use crate::{GROUPS_TOPIC, TRANSACTIONS_TOPIC};
+
+    #[test]
+    fn internal_and_tiered_topics_are_not_compacted_by_default() {
+        let mut defaults = TopicConfig::defaults(&Config::default());
+        defaults.cleanup.compact = true;
+        for (name, is_tiered, expected) in [
+            ("orders", "false", true),
+            ("orders", "true", false),
+            (GROUPS_TOPIC, "false", false),
+            (TRANSACTIONS_TOPIC, "false", false),
+        ] {
+            let set = BTreeMap::from([("remote.storage.enable".into(), is_tiered.into())]);
+            assert_eq!(inherited(name, &set, &defaults).cleanup.compact, expected, "{name}");
+        }
+    }
+}
