@@ -185,6 +185,9 @@ pub enum Feature {
     Pins,
     /// The configs of the cluster have subscriptions to the metrics of clients.
     ClientMetrics,
+    /// Nodes know further dynamic settings, such as the default of `cleanup.policy`. They also
+    /// compare the values that single nodes have for a setting that must be equal.
+    FurtherSettings,
 }
 
 impl Feature {
@@ -232,6 +235,7 @@ impl Feature {
             | Self::LogRewrite
             | Self::ReplicaChecks
             | Self::ClientMetrics
+            | Self::FurtherSettings
             | Self::KeptFiles => FeatureLevel(4),
         }
     }

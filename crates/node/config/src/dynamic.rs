@@ -2,15 +2,23 @@
 //!
 //! They are configs of the cluster or of a node, under the key of the setting. Each node also
 //! publishes its own values of the settings that must be equal, so that all nodes know of a
-//! difference before it can delete anything.
+//! difference before it can delete anything. A value that Kafka's tools set for one broker counts
+//! as that node's own.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod overrides;
+
+use std::collections::BTreeMap;
 
 use walrus_admin_api::definition::SettingValue;
-use walrus_metadata::{Metadata, NodeState, SETTINGS_CONFIG, limits::CONFIG_KEY_BYTES_MAX};
-use walrus_types::NodeId;
+use walrus_metadata::{Feature, limits::CONFIG_KEY_BYTES_MAX};
 
-use crate::{Config, Source, live::Layer, load::Listed, retention, topic::TopicConfig};
+pub use self::overrides::{Disagreement, Overrides};
+use crate::{
+    Config, Source,
+    load::Listed,
+    retention,
+    topic::{self, TopicConfig},
+};
 
 /// Whether nodes may differ in a setting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,7 +30,33 @@ pub enum Reach {
     /// The nodes should agree. If they do not, the greatest value applies everywhere, because a
     /// lower one deletes something.
     Greatest,
+    /// The nodes should agree about a list. If they do not, only the words that all of them have
+    /// apply, because each word deletes something.
+    Common,
 }
+
+impl Reach {
+    /// The value that deletes nothing that one of `values` keeps. `None` if the setting deletes
+    /// nothing.
+    pub fn safest(self, values: &[&str]) -> Option<String> {
+        match self {
+            Self::Node | Self::Cluster => None,
+            Self::Greatest => {
+                values.iter().max_by_key(|value| magnitude(value)).map(|value| (*value).to_owned())
+            }
+            Self::Common => {
+                let mut words: Vec<&str> = topic::list(values.first()?).collect();
+                for value in values {
+                    words.retain(|word| topic::list(value).any(|other| other == *word));
+                }
+                Some(words.join(","))
+            }
+        }
+    }
+}
+
+/// The setting with the default of `cleanup.policy`.
+pub const CLEANUP_POLICY: &str = "topics.cleanup-policy";
 
 /// The settings that the metadata can have. Read them from [`Settings`], or else from `Live`.
 pub const KEYS: &[(&str, Reach)] = &[
@@ -31,16 +65,21 @@ pub const KEYS: &[(&str, Reach)] = &[
     ("bucket.window-ms", Reach::Greatest),
     ("client.connections-max", Reach::Node),
     ("client.connections-per-ip-max", Reach::Node),
+    ("client.connections-per-ip-overrides", Reach::Node),
+    ("client.connections-per-second-max", Reach::Node),
     ("client.idle-ms", Reach::Node),
     ("compaction.memory-mib", Reach::Node),
     ("compaction.mib-per-second", Reach::Node),
     ("compaction.threads", Reach::Node),
+    ("groups.consumer-assignment-ms", Reach::Cluster),
     ("groups.consumer-heartbeat-ms", Reach::Cluster),
     ("groups.consumer-session-ms", Reach::Cluster),
     ("groups.dead-letter-auto-create", Reach::Cluster),
     ("groups.initial-delay-ms", Reach::Cluster),
     ("groups.members-max", Reach::Cluster),
     ("groups.retention-minutes", Reach::Greatest),
+    ("groups.share-assignment-ms", Reach::Cluster),
+    ("groups.streams-assignment-ms", Reach::Cluster),
     ("log.filter", Reach::Node),
     ("node.stop-ms", Reach::Node),
     ("producers.expiration-ms", Reach::Greatest),
@@ -54,6 +93,13 @@ pub const KEYS: &[(&str, Reach)] = &[
     ("segments.pruned-keep-ms", Reach::Node),
     ("storage.background-mib-per-second-min", Reach::Node),
     ("topics.auto-create", Reach::Cluster),
+    ("topics.cleanable-ratio-min", Reach::Cluster),
+    (CLEANUP_POLICY, Reach::Common),
+    ("topics.compaction-lag-ms-max", Reach::Greatest),
+    ("topics.compaction-lag-ms-min", Reach::Greatest),
+    ("topics.delete-retention-ms", Reach::Greatest),
+    ("topics.local-retention-bytes", Reach::Cluster),
+    ("topics.local-retention-ms", Reach::Cluster),
     ("topics.message-bytes-max", Reach::Cluster),
     ("topics.min-insync-replicas", Reach::Cluster),
     ("topics.partitions", Reach::Cluster),
@@ -61,8 +107,40 @@ pub const KEYS: &[(&str, Reach)] = &[
     ("topics.retention-bytes", Reach::Greatest),
     ("topics.retention-generations", Reach::Greatest),
     ("topics.retention-ms", Reach::Greatest),
+    ("topics.timestamp-after-ms-max", Reach::Cluster),
+    ("topics.timestamp-before-ms-max", Reach::Cluster),
+    ("topics.timestamp-type", Reach::Cluster),
     ("transactions.id-expiration-ms", Reach::Greatest),
 ];
+
+/// The settings of [`KEYS`] that nodes before [`Feature::FurtherSettings`] do not know.
+const FURTHER_KEYS: &[&str] = &[
+    "client.connections-per-ip-overrides",
+    "client.connections-per-second-max",
+    "groups.consumer-assignment-ms",
+    "groups.share-assignment-ms",
+    "groups.streams-assignment-ms",
+    "topics.cleanable-ratio-min",
+    CLEANUP_POLICY,
+    "topics.compaction-lag-ms-max",
+    "topics.compaction-lag-ms-min",
+    "topics.delete-retention-ms",
+    "topics.local-retention-bytes",
+    "topics.local-retention-ms",
+    "topics.timestamp-after-ms-max",
+    "topics.timestamp-before-ms-max",
+    "topics.timestamp-type",
+];
+
+/// The feature without which some nodes would ignore this dynamic setting in the metadata.
+pub fn feature(key: &str, is_for_one_node: bool) -> Feature {
+    let is_compared = is_for_one_node && reach(key) != Some(Reach::Node);
+    if is_compared || FURTHER_KEYS.contains(&key) {
+        Feature::FurtherSettings
+    } else {
+        Feature::Settings
+    }
+}
 
 /// Why a setting or a group config is refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -93,7 +171,7 @@ pub fn key_of(name: &str) -> Result<&'static str, Invalid> {
             return Ok(setting.key);
         }
     }
-    if let Some(key) = crate::topic::entry(&lower).and_then(|entry| entry.setting) {
+    if let Some(key) = topic::entry(&lower).and_then(|entry| entry.setting) {
         return Err(Invalid::Name(format!(
             "{name} is a topic config; its default is the setting {key}"
         )));
@@ -111,9 +189,11 @@ pub fn settable(name: &str, is_for_one_node: bool) -> Result<&'static str, Inval
         None => Err(Invalid::Name(format!(
             "{name} cannot change while a node runs: set {key} in its flags, variables or file, and restart it"
         ))),
-        Some(Reach::Cluster | Reach::Greatest) if is_for_one_node => Err(Invalid::Name(format!(
-            "{key} must be equal on all nodes: set it for the cluster, not for one node"
-        ))),
+        Some(Reach::Cluster | Reach::Greatest | Reach::Common) if is_for_one_node => {
+            Err(Invalid::Name(format!(
+                "{key} must be equal on all nodes: set it for the cluster, not for one node"
+            )))
+        }
         Some(_) => Ok(key),
     }
 }
@@ -141,105 +221,6 @@ pub fn magnitude(value: &str) -> u64 {
     value.parse().unwrap_or(u64::MAX)
 }
 
-/// What the metadata says about the settings of one node.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Overrides {
-    pub cluster: BTreeMap<String, String>,
-    pub node: BTreeMap<String, String>,
-    /// The result of [`Config::published`] on each node. Nodes of released versions publish
-    /// nothing, so their values do not count.
-    published: BTreeMap<NodeId, String>,
-}
-
-impl Overrides {
-    pub fn of(metadata: &Metadata, me: NodeId) -> Self {
-        let mut published = BTreeMap::new();
-        for (id, node) in metadata.nodes() {
-            // The values of a node that is down still count, because it may return.
-            if node.state != NodeState::Removed
-                && let Some(text) = node.configs.get(SETTINGS_CONFIG)
-            {
-                published.insert(*id, text.clone());
-            }
-        }
-        Self {
-            cluster: metadata.cluster_configs().clone(),
-            node: metadata.node(me).map(|node| node.configs.clone()).unwrap_or_default(),
-            published,
-        }
-    }
-
-    /// The settings that the metadata has. A value for the node overrides one for the cluster.
-    fn layer(&self) -> Layer {
-        let mut layer = Layer::new();
-        for &(key, _) in KEYS {
-            if let Some(value) = self.node.get(key) {
-                layer.push((key, value.clone(), Source::Node));
-            } else if let Some(value) = self.cluster.get(key) {
-                layer.push((key, value.clone(), Source::Cluster));
-            }
-        }
-        layer
-    }
-
-    /// The settings in which the nodes differ, although they should not.
-    fn disagreements(&self) -> Vec<Disagreement> {
-        let mut disagreements = Vec::new();
-        // Usually all nodes publish the same text, and no setting has to be looked up.
-        let texts: BTreeSet<&String> = self.published.values().collect();
-        if texts.len() < 2 {
-            return disagreements;
-        }
-        for &(key, reach) in KEYS {
-            // A value for the cluster overrides those of all nodes.
-            if reach == Reach::Node || self.cluster.contains_key(key) {
-                continue;
-            }
-            let values = self.values(key);
-            if values.len() < 2 {
-                continue;
-            }
-            let applies = match reach {
-                Reach::Greatest => values.keys().max_by_key(|value| magnitude(value)).cloned(),
-                Reach::Cluster | Reach::Node => None,
-            };
-            disagreements.push(Disagreement { key, values, applies });
-        }
-        disagreements
-    }
-
-    /// Each published value of a setting, with the nodes that have it.
-    fn values(&self, key: &str) -> BTreeMap<String, BTreeSet<NodeId>> {
-        let mut values = BTreeMap::<_, BTreeSet<_>>::new();
-        let default = Config::default().text_of(key);
-        for (node, text) in &self.published {
-            let own = text.split(' ').find_map(|pair| pair.strip_prefix(key)?.strip_prefix('='));
-            values.entry(own.unwrap_or(&default).to_owned()).or_default().insert(*node);
-        }
-        values
-    }
-}
-
-/// A setting that must be equal on all nodes, and is not.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Disagreement {
-    pub key: &'static str,
-    pub values: BTreeMap<String, BTreeSet<NodeId>>,
-    /// The value that all nodes use; `None` if each uses its own.
-    pub applies: Option<String>,
-}
-
-impl Disagreement {
-    /// The value that the node `me` has to take from another node, and the first node that has it.
-    fn foreign_value(&self, me: NodeId) -> Option<(&String, NodeId)> {
-        let (value, nodes) = self.values.get_key_value(self.applies.as_ref()?)?;
-        if nodes.contains(&me) {
-            return None;
-        }
-        Some((value, *nodes.first()?))
-    }
-}
-
 /// The settings that apply to a node.
 #[derive(Debug)]
 pub struct Settings {
@@ -247,6 +228,9 @@ pub struct Settings {
     /// The configs of a topic that has none of its own.
     pub topics: TopicConfig,
     pub disagreements: Vec<Disagreement>,
+    /// The values that were given for each default of a topic config, by the key of its setting.
+    /// The first one applies.
+    pub given_defaults: BTreeMap<&'static str, Vec<(String, Source)>>,
 }
 
 impl Config {
@@ -261,7 +245,29 @@ impl Config {
             }
         }
         let config = self.with(&layer);
-        Settings { topics: TopicConfig::defaults(&config), config, disagreements }
+        let given_defaults = self.given_defaults(overrides, &config);
+        Settings { topics: TopicConfig::defaults(&config), config, disagreements, given_defaults }
+    }
+
+    /// See [`Settings::given_defaults`]. `applied` are these settings under `overrides`.
+    fn given_defaults(
+        &self,
+        overrides: &Overrides,
+        applied: &Self,
+    ) -> BTreeMap<&'static str, Vec<(String, Source)>> {
+        let mut all = BTreeMap::new();
+        for key in topic::ENTRIES.iter().filter_map(|entry| entry.setting) {
+            let mut given = Vec::new();
+            if let source @ Source::OtherNode(_) = applied.source(key) {
+                given.push((applied.text_of(key), source.clone()));
+            }
+            given.extend(overrides.values(key));
+            if *self.source(key) != Source::Default {
+                given.push((self.text_of(key), self.source(key).clone()));
+            }
+            all.insert(key, given);
+        }
+        all
     }
 
     /// Applies what the metadata says about the values of `Live`. Returns whether that is new.
@@ -269,13 +275,12 @@ impl Config {
         self.live.set_dynamic(self, overrides.layer())
     }
 
-    /// The value for [`SETTINGS_CONFIG`]: `key=value` for each setting that must be equal on all
+    /// The value for [`walrus_metadata::SETTINGS_CONFIG`]: `key=value` for each setting that must be equal on all
     /// nodes. It leaves out defaults.
     pub fn published(&self) -> String {
         let mut pairs = Vec::new();
         for setting in self.listed() {
-            let must_be_equal =
-                matches!(reach(setting.key), Some(Reach::Cluster | Reach::Greatest));
+            let must_be_equal = reach(setting.key).is_some_and(|reach| reach != Reach::Node);
             if must_be_equal
                 && setting.value != setting.default
                 && let Some(value) = setting.value_text()
@@ -323,8 +328,6 @@ fn after_restart(applied: &Listed, own: &Listed, next: &Listed) -> Option<String
 mod tests {
     use super::*;
 
-    const KEY: &str = "topics.retention-ms";
-
     #[test]
     fn every_dynamic_setting_takes_its_own_default() {
         for (key, _) in KEYS {
@@ -334,34 +337,8 @@ mod tests {
     }
 
     #[test]
-    fn the_cluster_decides_a_retention_and_else_the_longest_one_applies() {
-        for (own, other, cluster, applies, differs) in [
-            ("5s", Some("7d"), None, 604_800_000, true),
-            ("5s", Some("-1"), None, -1, true),
-            ("9s", Some("10s"), None, 10_000, true),
-            ("5s", Some("1s"), None, 5_000, true),
-            ("5s", Some("5000"), None, 5_000, false),
-            ("5s", None, None, 5_000, false),
-            ("5s", Some("7d"), Some("1000"), 1_000, false),
-        ] {
-            let node = |value: &str| {
-                Config::default().with(&[(KEY, value.to_owned(), Source::Flag("--x"))])
-            };
-            let mut overrides = Overrides::default();
-            overrides.published.insert(NodeId(1), node(own).published());
-            if let Some(other) = other {
-                overrides.published.insert(NodeId(2), node(other).published());
-            }
-            if let Some(cluster) = cluster {
-                overrides.cluster.insert(KEY.to_owned(), String::from(cluster));
-            }
-            let Settings { topics, disagreements, .. } = node(own).under(&overrides);
-            assert_eq!(
-                (topics.retention_ms, !disagreements.is_empty()),
-                (applies, differs),
-                "{own} {other:?}"
-            );
-        }
+    fn the_further_settings_are_dynamic() {
+        assert!(FURTHER_KEYS.iter().all(|key| reach(key).is_some()));
     }
 
     #[test]

@@ -75,9 +75,11 @@ pub fn settings_differ(
     applies: Option<&str>,
 ) -> Finding {
     let each = values.iter().map(|(value, nodes)| {
+        let value = if value.is_empty() { "empty" } else { value };
         format!("{value} on {}", listed(nodes.iter().map(NodeId::to_string), ""))
     });
     let effect = match applies {
+        Some("") => "all nodes use the empty value, which deletes least".to_owned(),
         Some(value) => format!("all nodes use {value}, which deletes least"),
         None => "each node uses its own value".to_owned(),
     };

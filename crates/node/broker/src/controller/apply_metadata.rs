@@ -27,6 +27,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     }
     look_at_nodes(&broker, &seen);
     name_internal_topics(&broker, &seen);
+    let mut settings = broker.settings();
     loop {
         tokio::select! {
             changed = views.changed() => if changed.is_err() { return },
@@ -47,6 +48,11 @@ pub(crate) async fn run(broker: Arc<Broker>) {
         let is_cut = differences.iter().any(|difference| has_new_cut(&seen, &now, difference));
         for difference in differences {
             carry(&broker, &seen, &now, difference);
+        }
+        // The defaults of topics also change with the configs of single nodes.
+        let before = std::mem::replace(&mut settings, broker.settings());
+        if before.topics != settings.topics {
+            now.topics().for_each(|topic| set_limits(&broker, topic));
         }
         if is_cut && let Some(clients) = broker.clients() {
             clients.log_was_cut();

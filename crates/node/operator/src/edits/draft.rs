@@ -113,8 +113,11 @@ impl Draft {
     fn add(&mut self, operator: &Operator, edit: &mut Edit) -> Lines {
         match edit {
             Edit::Settings { node, values } => {
-                for name in values.keys().filter(|name| dynamic::key_of(name).is_ok()) {
-                    dynamic::settable(name, node.is_some()).map_err(|why| refused(why.into()))?;
+                for (name, value) in values.iter().filter(|(name, _)| dynamic::key_of(name).is_ok())
+                {
+                    // What Kafka's tools have set for one node can always be removed.
+                    let is_for_one_node = node.is_some() && value.is_some();
+                    dynamic::settable(name, is_for_one_node).map_err(|why| refused(why.into()))?;
                 }
                 let lines = self.configs(operator, &Resource::Node(*node), values)?;
                 self.settings = operator.broker.settings.under(&self.after);

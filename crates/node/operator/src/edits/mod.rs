@@ -14,7 +14,7 @@ mod replicas;
 mod survey;
 mod unchecked;
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_admin_api::{
     ApiError, Code,
@@ -23,7 +23,7 @@ use walrus_admin_api::{
 };
 use walrus_config::{
     Config,
-    dynamic::{KEYS, Reach, magnitude},
+    dynamic::{self, KEYS, Reach, Settings, magnitude},
 };
 use walrus_frontend::compilations::{self, NotCompiled};
 use walrus_host::spawn_blocking;
@@ -35,6 +35,7 @@ use self::{
 };
 use crate::{
     Operator,
+    node_stats::status,
     operations::refusal::broken_off,
     refusals::{refusal, refused},
 };
@@ -89,6 +90,7 @@ pub async fn plan(operator: &Arc<Operator>, edits: Vec<Edit>) -> Result<EditPlan
     }
     let old = operator.broker.settings.under(&before);
     plan.unknown.extend(not_counted(&old.config, &settings.config));
+    plan.effects.extend(overridden(&plan.edits, &settings));
     let defaults = [&old.topics, &settings.topics];
     let touched = records::touched([&before, &after], defaults, &plan.edits);
     let needs_clients = before.security() != after.security() || before.quotas() != after.quotas();
@@ -111,6 +113,19 @@ pub async fn plan(operator: &Arc<Operator>, edits: Vec<Edit>) -> Result<EditPlan
         plan
     });
     judged.await.map_err(|why| broken_off(&why))
+}
+
+/// Says which of the edited settings still differ between nodes, so that the new value does not
+/// apply everywhere.
+fn overridden(edits: &[Edit], after: &Settings) -> Vec<String> {
+    let mut keys = BTreeSet::new();
+    for edit in edits {
+        if let Edit::Settings { values, .. } = edit {
+            keys.extend(values.keys().filter_map(|name| dynamic::key_of(name).ok()));
+        }
+    }
+    let differing = after.disagreements.iter().filter(|setting| keys.contains(setting.key));
+    differing.map(|setting| status::settings_differ(setting).message).collect()
 }
 
 /// Lower limits that delete something else than records, such as committed offsets.

@@ -4,8 +4,10 @@
 use walrus_admin_api::edit::{Edit, Values};
 use walrus_config::{
     Config,
-    dynamic::{self, Overrides, Reach, magnitude},
+    dynamic::{self, Overrides},
+    topic::CLEANUP_POLICY,
 };
+use walrus_types::NodeId;
 
 /// Edits are carried out in the order of these stages.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,12 +35,24 @@ enum Stage {
 /// Sorts edits by stage. Settings that lower a limit become an edit of their own.
 pub(super) fn ordered(config: &Config, overrides: &Overrides, edits: Vec<Edit>) -> Vec<Edit> {
     let mut staged = Vec::with_capacity(edits.len());
+    let drops_policy = edits.iter().any(drops_own_policy);
     for mut edit in edits {
         let stage = match &mut edit {
             Edit::Settings { node, values } => {
-                let lower: Values = values
-                    .extract_if(.., |name, value| lowers(config, overrides, name, value.as_deref()))
-                    .collect();
+                let is_lower = |name: &String, value: &mut Option<String>| {
+                    lowered(config, overrides, (*node, name, value.as_deref())).is_some()
+                };
+                let lower: Values = values.extract_if(.., is_lower).collect();
+                for (name, value) in &lower {
+                    // A topic that loses its own policy must not inherit the old default meanwhile.
+                    if drops_policy
+                        && dynamic::key_of(name) == Ok(dynamic::CLEANUP_POLICY)
+                        && let Some(safest) =
+                            lowered(config, overrides, (*node, name, value.as_deref()))
+                    {
+                        values.insert(name.clone(), Some(safest));
+                    }
+                }
                 if !lower.is_empty() {
                     staged
                         .push((Stage::LowerLimits, Edit::Settings { node: *node, values: lower }));
@@ -72,28 +86,44 @@ pub(super) fn ordered(config: &Config, overrides: &Overrides, edits: Vec<Edit>) 
     staged.into_iter().map(|(_, edit)| edit).collect()
 }
 
-/// Whether the value lowers a limit beyond which data is deleted. `None` removes the setting.
-fn lowers(config: &Config, overrides: &Overrides, name: &str, value: Option<&str>) -> bool {
-    let Some(key) =
-        dynamic::key_of(name).ok().filter(|key| dynamic::reach(key) == Some(Reach::Greatest))
-    else {
-        return false;
-    };
+/// Whether the edit makes a topic inherit its `cleanup.policy`.
+fn drops_own_policy(edit: &Edit) -> bool {
+    matches!(edit, Edit::TopicConfigs { values, .. } if values.get(CLEANUP_POLICY) == Some(&None))
+}
+
+/// If the new value of a setting deletes something that the old one keeps, returns a value that
+/// deletes nothing that either keeps. A new value of `None` removes the setting.
+fn lowered(
+    config: &Config,
+    overrides: &Overrides,
+    (node, name, value): (Option<NodeId>, &str, Option<&str>),
+) -> Option<String> {
+    let key = dynamic::key_of(name).ok()?;
+    let reach = dynamic::reach(key)?;
     let mut after = overrides.clone();
-    after.cluster.remove(key);
-    if let Some(text) = value
-        && let Ok(parsed) = dynamic::read(key, name, text)
-    {
-        after.cluster.insert(key.to_owned(), parsed);
-    }
-    let old = magnitude(&config.under(overrides).config.text_of(key));
-    let new = magnitude(&config.under(&after).config.text_of(key));
-    new < old
+    let parsed = value.and_then(|text| dynamic::read(key, name, text).ok());
+    after.change(node, key, parsed.as_deref());
+    let old = config.under(overrides).config.text_of(key);
+    let new = config.under(&after).config.text_of(key);
+    reach.safest(&[&old, &new]).filter(|safest| *safest != new)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_topic_inherits_a_policy_that_it_has_neither_before_nor_after() {
+        let default = |policy: &str| {
+            let values = [("log.cleanup.policy".to_owned(), Some(policy.to_owned()))].into();
+            Edit::Settings { node: None, values }
+        };
+        let values = [(CLEANUP_POLICY.to_owned(), None)].into();
+        let topic = Edit::TopicConfigs { topic: "a".into(), values };
+        let edits = vec![default("compact"), topic.clone()];
+        let all = ordered(&Config::default(), &Overrides::default(), edits);
+        assert_eq!(all, [default(""), topic, default("compact")]);
+    }
 
     #[test]
     fn a_default_is_raised_before_topics_change_and_lowered_after() {

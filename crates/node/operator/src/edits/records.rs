@@ -13,6 +13,7 @@ use walrus_admin_api::{
 use walrus_broker::{
     INTERNAL_TOPICS,
     controller::monitor::{keep, sealed_of},
+    topic_config,
 };
 use walrus_config::topic::TopicConfig;
 use walrus_controller::retention::{self, Segment};
@@ -63,8 +64,8 @@ pub(super) fn touched(
         Touched {
             topic: Arc::clone(topic),
             after: edited.cloned(),
-            old: defaults[0].with(topic.configs()),
-            new: defaults[1].with(edited.unwrap_or(topic).configs()),
+            old: topic_config::of(topic, defaults[0]),
+            new: topic_config::of(edited.unwrap_or(topic), defaults[1]),
             partitions: partitions.remove(&*topic.name),
             starts: starts.remove(&*topic.name).unwrap_or_default(),
         }

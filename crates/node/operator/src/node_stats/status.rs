@@ -6,6 +6,7 @@ use walrus_admin_api::{
     probe::ClientContact,
 };
 use walrus_broker::{disks::FLUSH_HANGS, gc};
+use walrus_config::dynamic::Disagreement;
 use walrus_diagnosis::health::{reported, troubles};
 use walrus_metadata::features::FeatureLevel;
 use walrus_wire::Api;
@@ -20,6 +21,22 @@ pub fn bare(state: &State) -> SelfStatus {
         reason: state.reason(),
         feature_level: FeatureLevel::NEWEST.0,
         ..SelfStatus::default()
+    }
+}
+
+/// The finding for a setting that must be equal on all nodes, and is not.
+pub(crate) fn settings_differ(setting: &Disagreement) -> Finding {
+    let Disagreement { key, values, applies, set_alone, awaits_upgrade } = setting;
+    let finding = troubles::settings_differ(key, values, applies.as_deref());
+    if *awaits_upgrade {
+        return finding
+            .next("older nodes do not know it, so finish the upgrade: walrusctl cluster features");
+    }
+    match set_alone.first() {
+        Some(node) => finding.next(format!(
+            "set it for the cluster, and remove it for single nodes: walrusctl config unset {key} --node {node}"
+        )),
+        None => finding,
     }
 }
 
@@ -41,9 +58,7 @@ pub fn of(operator: &Operator, state: &State) -> SelfStatus {
             operator.history.problem.lock().as_ref().map(|why| troubles::no_history(me.node, why)),
         );
     }
-    found.extend(broker.settings().disagreements.iter().map(|setting| {
-        troubles::settings_differ(setting.key, &setting.values, setting.applies.as_deref())
-    }));
+    found.extend(broker.settings().disagreements.iter().map(settings_differ));
     let hangs = Some(broker.flush_age()).filter(|age| *age >= FLUSH_HANGS);
     SelfStatus {
         identity: Some(Identity {

@@ -46,9 +46,9 @@ impl Rules<'_> {
         match self {
             Self::Topic(metadata, _) => check_config(metadata, name, value),
             Self::Node(metadata, _, node) => {
-                let value = node_configs::check(name, value, node.is_some())?;
-                if dynamic::reach(name).is_some() {
-                    check_level(metadata, Feature::Settings, name)?;
+                let value = node_configs::check(name, value)?;
+                if let Some(feature) = node_configs::feature(name, node.is_some()) {
+                    check_level(metadata, feature, name)?;
                 }
                 Ok(value)
             }
@@ -88,22 +88,13 @@ impl Rules<'_> {
         let refuse = |why: String| Err(Refusal::new(ResponseError::InvalidConfig, why));
         match self {
             Self::Topic(metadata, defaults) => check_together(metadata, defaults, &after)?,
-            Self::Node(metadata, config, None) => {
-                let mut overrides = Overrides::of(metadata, config.node.id);
-                overrides.cluster = after;
-                if let Err(ConfigError::Refused(problems)) = config.under(&overrides).config.check()
-                    && let Some(Problem { key, why, .. }) =
-                        problems.iter().find(|problem| dynamic::reach(&problem.key).is_some())
-                {
-                    return refuse(format!("{key} {why}"));
-                }
-            }
+            Self::Node(metadata, config, node) => check_settings(metadata, config, node, &changes)?,
             Self::Group(.., config) if !group::fit_together(config.groups.limits(), &after) => {
                 return refuse(
                     "each heartbeat.interval.ms must be below its session.timeout.ms".into(),
                 );
             }
-            Self::Node(..) | Self::Group(..) | Self::ClientMetrics(..) => {}
+            Self::Group(..) | Self::ClientMetrics(..) => {}
         }
         Ok(changes)
     }
@@ -122,6 +113,11 @@ impl Rules<'_> {
             (Self::Topic(_, defaults), Some(entry)) if entry.kind == KafkaKind::List => {
                 Ok(list(&entry.value(set, defaults)).map(str::to_owned).collect())
             }
+            (Self::Node(metadata, config, _), _) if name == dynamic::CLEANUP_POLICY => {
+                let stored = set.get(name).or_else(|| metadata.cluster_configs().get(name));
+                let policy = stored.cloned().unwrap_or_else(|| config.text_of(name));
+                Ok(list(&policy).map(str::to_owned).collect())
+            }
             (Self::Topic(..), None) => Err(Refusal::from(&ConfigRefusal::Unknown(name.into()))),
             (Self::ClientMetrics(..), _) if name != subscriptions::INTERVAL => {
                 Ok(list(set.get(name).map_or("", String::as_str)).map(str::to_owned).collect())
@@ -133,6 +129,42 @@ impl Rules<'_> {
             )),
         }
     }
+}
+
+/// Checks that the settings fit each other and the topics after these changes.
+fn check_settings(
+    metadata: &Metadata,
+    config: &Config,
+    node: Option<NodeId>,
+    changes: &Changes,
+) -> Result<(), Refusal> {
+    let refuse = |why: String| Err(Refusal::new(ResponseError::InvalidConfig, why));
+    let mut overrides = Overrides::of(metadata, node.unwrap_or(config.node.id));
+    let was_compacted = config.under(&overrides).topics.cleanup.compact;
+    for (key, value) in changes {
+        overrides.change(node, key, value.as_deref());
+    }
+    let after = config.under(&overrides);
+    let changes_settings = changes.iter().any(|(key, _)| dynamic::reach(key).is_some());
+    if changes_settings
+        && let Err(ConfigError::Refused(problems)) = after.config.check()
+        && let Some(Problem { key, why, .. }) =
+            problems.iter().find(|problem| dynamic::reach(&problem.key).is_some())
+    {
+        return refuse(format!("{key} {why}"));
+    }
+    if after.topics.cleanup.compact && !was_compacted {
+        for topic in metadata.topics() {
+            let config = after.topics.with(topic.configs());
+            if config.is_tiered && config.cleanup.compact {
+                return refuse(format!(
+                    "the tiered topic {} would inherit compact, and cannot be compacted: give it cleanup.policy=delete first",
+                    topic.name
+                ));
+            }
+        }
+    }
+    Ok(())
 }
 
 fn check_level(metadata: &Metadata, feature: Feature, name: &str) -> Result<(), Refusal> {
@@ -242,6 +274,7 @@ fn some<'a>(name: &str, value: Option<&'a str>) -> Result<&'a str, Refusal> {
 
 #[cfg(test)]
 mod tests {
+    use walrus_metadata::{Command, ConfigResource, SetConfigs};
     use walrus_testing::cluster::TestCluster;
 
     use super::*;
@@ -363,6 +396,30 @@ mod tests {
             };
             assert_eq!(set(&before).is_err(), waits, "{name}={value}");
             assert!(set(&after).is_ok(), "{name}={value}");
+        }
+    }
+
+    #[test]
+    fn defaults_that_older_nodes_would_ignore_wait_for_the_end_of_the_upgrade() {
+        let config = Config::default();
+        let mut before = TestCluster::with_topics(&[]);
+        let level = vec![(walrus_metadata::features::CONFIG.to_owned(), Some("3".to_owned()))];
+        let set = SetConfigs { resource: ConfigResource::Cluster, changes: level };
+        before.apply(&Command::SetConfigs(vec![set]));
+        let after = TestCluster::with_topics(&[]).upgraded();
+        for (name, value, node, waits) in [
+            ("log.cleanup.policy", "compact", None, true),
+            ("max.connection.creation.rate", "5", Some(NodeId(1)), true),
+            ("log.retention.ms", "5", Some(NodeId(1)), true),
+            ("log.retention.ms", "5", None, false),
+            ("max.connections", "5", Some(NodeId(1)), false),
+        ] {
+            let set = |metadata| {
+                let rules = Rules::Node(metadata, &config, node);
+                alter(&Set::new(), rules, [(name, Operation::Set, Some(value))].into_iter())
+            };
+            assert_eq!(set(&before.metadata).is_err(), waits, "{name} for {node:?}");
+            assert!(set(&after.metadata).is_ok(), "{name} for {node:?}");
         }
     }
 

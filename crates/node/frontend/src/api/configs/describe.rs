@@ -1,6 +1,6 @@
 //! DescribeConfigs, versions 1 to 4: every entry with its value, default or not.
 
-use std::{collections::BTreeSet, mem::take, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_config::{dynamic::Overrides, topic::CLEANUP_POLICY};
 use walrus_metadata::link::WRITER_CONFIG;
@@ -72,15 +72,14 @@ fn shown(
                 // Group coordinators rewrite its partitions, which has the effect of compaction.
                 set.entry(CLEANUP_POLICY.into()).or_insert_with(|| "compact".into());
             }
-            Ok(show::of_topic(frontend, &set))
+            Ok(show::of_topic(frontend, name, &set))
         }
         Resource::Node(None) => Ok(show::of_all_nodes(metadata.cluster_configs())),
         Resource::Node(Some(id)) => {
             this_node(frontend, *id)?;
-            let mut overrides = Overrides::of(&metadata, *id);
-            let own = take(&mut overrides.node);
-            let cluster = take(&mut overrides.cluster);
-            Ok(show::of_node(&frontend.broker.config.under(&overrides).config, &own, &cluster))
+            let overrides = Overrides::of(&metadata, *id);
+            let started = frontend.broker.config.under(&overrides.clone().only_static()).config;
+            Ok(show::of_node(&started, &overrides.node, &overrides.cluster))
         }
         Resource::Loggers(id) => {
             this_node(frontend, *id)?;

@@ -4,11 +4,12 @@
 //! that are dynamic settings are stored under the key of the setting. The broker's defaults of other
 //! topic configs follow the table of topic configs.
 
-use walrus_broker::{compaction, controller::repair::RATE_CONFIGS};
+use walrus_broker::{backup::UPLOAD_RATE_CONFIG, compaction, controller::repair::RATE_CONFIGS};
 use walrus_config::{
     KafkaKind, dynamic,
     topic::{ENTRIES, Entry, TopicConfig, Values, entry_of_broker},
 };
+use walrus_metadata::Feature;
 use walrus_wire::kafka_protocol::error::ResponseError;
 
 use crate::codes::Refusal;
@@ -57,10 +58,17 @@ const KEPT: &[NodeEntry] = &[
         CLEANER,
     ),
     kept_entry(
-        "log.cleaner.dedupe.buffer.size",
+        compaction::MEMORY_CONFIG,
         KafkaKind::Long,
         Values::Numbers(&[(0, i64::MAX)]),
-        Some("134217728"),
+        None,
+        "Bytes of memory for the keys of compaction, in place of compaction.memory-mib and within its range",
+    ),
+    kept_entry(
+        "log.cleaner.io.buffer.load.factor",
+        KafkaKind::Double,
+        Values::Fraction,
+        Some("0.9"),
         CLEANER,
     ),
     kept_entry(
@@ -77,7 +85,13 @@ const KEPT: &[NodeEntry] = &[
         None,
         "Bytes per second that compaction reads and writes, in place of compaction.mib-per-second. It also applies to a run in progress",
     ),
-    kept_entry("log.cleaner.threads", KafkaKind::Int, AT_LEAST_ONE, Some("1"), CLEANER),
+    kept_entry(
+        compaction::THREADS_CONFIG,
+        KafkaKind::Int,
+        AT_LEAST_ONE,
+        None,
+        "Most partitions that are compacted at once, in place of compaction.threads and within its range",
+    ),
     kept_entry("num.io.threads", KafkaKind::Int, AT_LEAST_ONE, Some("8"), THREADS),
     kept_entry("num.network.threads", KafkaKind::Int, AT_LEAST_ONE, Some("3"), THREADS),
     kept_entry(
@@ -89,12 +103,58 @@ const KEPT: &[NodeEntry] = &[
     ),
     kept_entry("num.replica.fetchers", KafkaKind::Int, AT_LEAST_ONE, Some("1"), THREADS),
     kept_entry(
+        "remote.log.manager.copier.thread.pool.size",
+        KafkaKind::Int,
+        AT_LEAST_ONE,
+        Some("10"),
+        "No effect: see the setting bucket.uploads of the node",
+    ),
+    kept_entry(
+        UPLOAD_RATE_CONFIG,
+        KafkaKind::Long,
+        Values::Numbers(&[(1 << 20, i64::MAX)]),
+        None,
+        "Bytes per second that the node uploads to the bucket, in place of bucket.upload-mib-per-second",
+    ),
+    kept_entry(
+        "remote.log.manager.expiration.thread.pool.size",
+        KafkaKind::Int,
+        AT_LEAST_ONE,
+        Some("10"),
+        THREADS,
+    ),
+    kept_entry(
+        "remote.log.manager.follower.thread.pool.size",
+        KafkaKind::Int,
+        AT_LEAST_ONE,
+        Some("2"),
+        THREADS,
+    ),
+    kept_entry("remote.log.reader.threads", KafkaKind::Int, AT_LEAST_ONE, Some("10"), THREADS),
+    kept_entry(
         "replica.alter.log.dirs.io.max.bytes.per.second",
         KafkaKind::Long,
         BYTES_PER_SECOND,
         None,
         "No effect: storage.background-mib-per-second-min applies to drains of disks",
     ),
+    kept_entry(
+        "transaction.partition.verification.enable",
+        KafkaKind::Boolean,
+        Values::Word(&["true"]),
+        Some("true"),
+        "The coordinator always confirms a transaction before a partition takes its first batch",
+    ),
+];
+
+/// Dynamic broker configs of Kafka that are rejected: how their names begin, and what to do instead.
+const REJECTED: &[(&str, &str)] = &[
+    ("cordoned.log.dirs", "use walrusctl disk drain"),
+    ("listener.", "set the section listeners in the node's file, and restart it"),
+    ("metric.reporters", "scrape /metrics of the admin port"),
+    ("remote.log.manager.fetch.max.bytes.per.second", "give the consumers a quota"),
+    ("sasl.", "see walrusctl user, and the setting security.login"),
+    ("ssl.", "replace the certificates in security.tls-dir, which needs no restart"),
 ];
 
 /// A dynamic broker config.
@@ -125,10 +185,12 @@ pub(crate) fn stored_name(name: &str) -> Result<&str, Refusal> {
 /// # Errors
 /// `INVALID_REQUEST` if the config cannot change while the node runs, `INVALID_CONFIG` if the value
 /// is invalid.
-pub(super) fn check(name: &str, value: &str, is_for_one_node: bool) -> Result<String, Refusal> {
+pub(super) fn check(name: &str, value: &str) -> Result<String, Refusal> {
     // Kafka's `listeners` is more than the setting of this name.
     if name != "listeners" && dynamic::key_of(name).is_ok() {
-        return Ok(dynamic::read(dynamic::settable(name, is_for_one_node)?, name, value)?);
+        // Kafka's tools may set any of them for one broker. Where the nodes must agree, that is the
+        // value which this node contributes.
+        return Ok(dynamic::read(dynamic::settable(name, false)?, name, value)?);
     }
     match known(name) {
         Some(DynamicConfig::OfNodes(entry)) => entry.values.read(value).ok_or_else(|| {
@@ -146,8 +208,19 @@ pub(super) fn check(name: &str, value: &str, is_for_one_node: bool) -> Result<St
         None if name.ends_with("listeners") => Err(Refusal::invalid(format!(
             "{name} cannot change while a node runs: set client.host or client.advertise, and restart it"
         ))),
-        None => Err(Refusal::invalid(format!("{name} is not a dynamic broker config"))),
+        None => match REJECTED.iter().find(|(start, _)| name.starts_with(start)) {
+            Some((_, instead)) => Err(Refusal::invalid(format!("Walrus has no {name}: {instead}"))),
+            None => Err(Refusal::invalid(format!("{name} is not a dynamic broker config"))),
+        },
     }
+}
+
+/// The feature without which some nodes would ignore the config that is stored as `name`.
+pub(super) fn feature(name: &str, is_for_one_node: bool) -> Option<Feature> {
+    if dynamic::reach(name).is_some() {
+        return Some(dynamic::feature(name, is_for_one_node));
+    }
+    (name == UPLOAD_RATE_CONFIG).then_some(Feature::FurtherSettings)
 }
 
 /// A broker config that is not a setting of the node.
@@ -204,16 +277,13 @@ mod tests {
             ("compression.type", "brotli", Err((InvalidConfig, "expected one of"))),
             ("unclean.leader.election.enable", "false", Ok("false")),
             ("unclean.leader.election.enable", "true", Err((InvalidConfig, "unsafe-seal"))),
-            ("log.retention.ms", "1", Err((InvalidRequest, "topics.retention-ms"))),
+            ("log.retention.ms", "1", Ok("1")),
+            ("ssl.keystore.location", "a", Err((InvalidRequest, "security.tls-dir"))),
             ("listeners", "PLAINTEXT://:1", Err((InvalidRequest, "client.host"))),
-            (
-                "log.cleanup.policy",
-                "compact",
-                Err((InvalidRequest, "the topic config cleanup.policy")),
-            ),
+            ("log.cleanup.policy", "compact", Ok("compact")),
             ("no.such", "1", Err((InvalidRequest, "no.such"))),
         ] {
-            match (check(name, value, true), expected) {
+            match (check(name, value), expected) {
                 (Ok(read), Ok(expected)) => assert_eq!(read, expected, "{name}"),
                 (Err(refusal), Err((code, part))) => {
                     assert_eq!(refusal.code, code, "{name}: {}", refusal.message);

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use walrus_broker::topic_config;
 use walrus_config::{
     Config, KafkaEntry, KafkaKind, Source as ConfigSource, group,
-    topic::{ENTRIES, TopicConfig},
+    topic::{ENTRIES, Entry, TopicConfig},
 };
 use walrus_groups::GroupLimits;
 use walrus_metadata::{
@@ -48,6 +49,17 @@ impl Source {
             Self::Logger => 6,
             Self::ClientMetrics => 7,
             Self::Group => 8,
+        }
+    }
+}
+
+impl From<&ConfigSource> for Source {
+    fn from(source: &ConfigSource) -> Self {
+        match source {
+            ConfigSource::Node => Self::NodeWhileRunning,
+            ConfigSource::Cluster => Self::AllNodesWhileRunning,
+            ConfigSource::Default => Self::Default,
+            _ => Self::Node,
         }
     }
 }
@@ -100,17 +112,21 @@ const FIXED: &[(&str, KafkaKind, &str, &str)] = &[
 ];
 
 /// All configs of a topic, by name. `set` are those that the topic sets itself.
-pub(crate) fn of_topic(frontend: &Frontend, set: &BTreeMap<String, String>) -> Vec<ConfigView> {
+pub(crate) fn of_topic(
+    frontend: &Frontend,
+    name: &str,
+    set: &BTreeMap<String, String>,
+) -> Vec<ConfigView> {
     let settings = frontend.broker.settings();
-    let levels = Levels {
-        set,
-        node: &settings.topics,
-        built_in: &TopicConfig::defaults(&Config::default()),
-    };
-    topic_entries(levels, |key| match settings.config.source(key) {
-        ConfigSource::Default => None,
-        ConfigSource::Cluster => Some(Source::AllNodesWhileRunning),
-        _ => Some(Source::Node),
+    let inherited = topic_config::inherited(name, set, &settings.topics);
+    let built_in = TopicConfig::defaults(&Config::default());
+    let is_exempt = inherited != settings.topics;
+    topic_entries(Levels { set, node: &inherited, built_in: &built_in }, |entry| {
+        if is_exempt && entry.default(&inherited) != entry.default(&settings.topics) {
+            return Vec::new();
+        }
+        let given = entry.setting.and_then(|key| settings.given_defaults.get(key));
+        given.into_iter().flatten().map(|(value, source)| (value.clone(), source.into())).collect()
     })
 }
 
@@ -168,9 +184,10 @@ struct Levels<'a> {
     built_in: &'a TopicConfig,
 }
 
+/// `given_defaults` returns the values of the broker config behind an entry, highest precedence first.
 fn topic_entries(
     levels: Levels<'_>,
-    source_of: impl Fn(&str) -> Option<Source>,
+    given_defaults: impl Fn(&Entry) -> Vec<(String, Source)>,
 ) -> Vec<ConfigView> {
     let Levels { set, node, built_in } = levels;
     let entries = ENTRIES.iter();
@@ -184,8 +201,8 @@ fn topic_entries(
         if set.contains_key(entry.name) {
             synonyms.push(synonym(entry.name, value.clone(), Source::Topic));
         }
-        if let Some(source) = entry.setting.and_then(&source_of) {
-            synonyms.push(synonym(broker_name, entry.default(node), source));
+        for (default, source) in given_defaults(entry) {
+            synonyms.push(synonym(broker_name, default, source));
         }
         synonyms.push(synonym(broker_name, entry.default(built_in), Source::Default));
         ConfigView {
@@ -339,7 +356,10 @@ mod tests {
         let built_in = TopicConfig::defaults(&Config::default());
         let node = TopicConfig { retention_ms: 42, ..built_in.clone() };
         let levels = Levels { set: &set.collect(), node: &node, built_in: &built_in };
-        let entries = topic_entries(levels, |key| settings.contains(&key).then_some(Source::Node));
+        let entries = topic_entries(levels, |entry| {
+            let is_given = entry.setting.is_some_and(|key| settings.contains(&key));
+            if is_given { vec![(entry.default(&node), Source::Node)] } else { Vec::new() }
+        });
         entries.into_iter().map(|entry| (entry.name, entry)).collect()
     }
 

@@ -60,7 +60,7 @@ pub(crate) async fn begin(
             if !head.access.may(Operation::DescribeConfigs, ResourceType::Topic, &topic.name) {
                 return without_details(topic.name, &made);
             }
-            let shown = show::of_topic(frontend, &made.planned.configs);
+            let shown = show::of_topic(frontend, &topic.name, &made.planned.configs);
             detailed(topic.name, &made, shown)
         }
         Ok(_made) => CreatableTopicResult::default().with_name(topic.name).with_error_message(None),
