@@ -8,6 +8,7 @@ mod client;
 mod cluster;
 mod completions;
 mod context;
+mod defaults;
 mod definition;
 mod ecosystem;
 mod event;
