@@ -69,7 +69,7 @@ pub(crate) fn assemble(
         metadata: raft.watch(),
         me,
         broker_epoch: identity.broker_epoch,
-        sources: Arc::new(PeerSources(Arc::clone(&peers))),
+        sources: Arc::new(PeerSources::for_copies(Arc::clone(&peers))),
         metrics: metrics.clone(),
     });
     let (rolls, roll_worker) = roll::orders();

@@ -39,6 +39,7 @@ pub mod preview;
 pub mod probe;
 pub mod properties;
 pub mod queue;
+pub mod rack;
 pub mod raft;
 pub mod rejection;
 pub mod schema;

@@ -356,6 +356,9 @@ pub struct NodeStats {
     /// The linked partitions that it leads, by topic: the 100 that need the most attention.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<crate::link::LinkSum>,
+    /// Bytes within and across racks. Missing if the node is too old to report them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub racks: Option<crate::rack::RackTraffic>,
 }
 
 /// Whom a node refused since it started, and how long its certificate is valid.

@@ -38,6 +38,7 @@ use crate::{
         sealed_transactions::SealedTransactions,
     },
     peer::{Peers, replication_stream::ReplicationStreams},
+    rack_counters::RackCounters,
     replica::Replicas,
     retention_stats::RetentionStats,
     scrub_stats::Scrubs,
@@ -254,6 +255,11 @@ impl Broker {
         let entry = (Arc::clone(topic), settings, Arc::clone(&config));
         self.topic_configs.write().insert(topic.id, entry);
         TopicView { topic: Arc::clone(topic), config }
+    }
+
+    /// The bytes that this node exchanges with clients and other nodes, by rack.
+    pub fn racks(&self) -> &RackCounters {
+        &self.peers.racks
     }
 
     /// The settings that apply now.

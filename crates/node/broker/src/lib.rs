@@ -41,6 +41,7 @@ pub mod own_flush;
 pub mod partition;
 pub mod peer;
 pub mod peer_node;
+pub mod rack_counters;
 pub mod replica;
 mod retention_stats;
 pub mod rpc;

@@ -18,6 +18,7 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::{sync::watch, time::sleep};
+use walrus_admin_api::rack::Cause;
 use walrus_metadata::{Feature, Metadata};
 use walrus_raft::{CallError, Lane};
 use walrus_types::{BrokerEpoch, NodeId, Offset, TopicId};
@@ -68,6 +69,25 @@ impl NodeRequest {
     /// to `Get` is returned again, because nobody confirms its delivery.
     const fn may_repeat(&self) -> bool {
         matches!(self, Self::Get { .. } | Self::Read { .. })
+    }
+
+    /// Why the request and its response travel between racks.
+    const fn cause(&self) -> Cause {
+        match self {
+            Self::Put { .. } | Self::Get { .. } | Self::Read { .. } => Cause::Relay,
+            Self::Compacted(_) => Cause::Compaction,
+            Self::Settle { .. }
+            | Self::State { .. }
+            | Self::Lag
+            | Self::Vitals
+            | Self::Operator
+            | Self::Transaction
+            | Self::TransactionTools
+            | Self::Bucket
+            | Self::Leave(_)
+            | Self::Disk
+            | Self::Queue => Cause::Control,
+        }
     }
 
     /// Whether a client waits for the request, and only a leader or a coordinator can serve it. A
@@ -143,7 +163,7 @@ pub async fn ask(
     let fenced = until_fenced(broker.raft.watch(), node, known.broker_epoch);
     let asked = tokio::select! {
         biased;
-        asked = broker.peers.ask(at, Some(known.storage), how, body, limit) => asked,
+        asked = broker.peers.ask_for(request.cause(), at, Some(known.storage), how, body, limit) => asked,
         () = fenced, if request.needs_leader() => {
             Err(CallError::NoAnswer("it was fenced before it responded".to_owned()))
         }

@@ -58,6 +58,7 @@ fn read(operator: &Operator) -> NodeFacts {
         disk_reserve_bytes: Some(operator.broker.config.storage.disk_reserve_bytes),
         disks: operator.broker.disks.view(),
         links: crate::links::status::sums(operator),
+        racks: Some(operator.broker.racks().read()),
         link_groups: crate::links::groups::facts(operator),
         disk_full: Some(stats.disk_full),
         retention_paused: Some(operator.broker.time.pause().is_some()),

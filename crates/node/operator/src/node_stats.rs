@@ -77,6 +77,7 @@ pub fn of_self(operator: &Operator) -> NodeStats {
         latencies: Some(latencies),
         disks: operator.broker.disks.view(),
         links: crate::links::status::sums(operator),
+        racks: Some(operator.broker.racks().read()),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use walrus_admin_api::{
     node::{Addresses, Holding, Node, RaftPart},
+    rack::{Cause, RackBytes, RackTraffic},
     scrub::ScrubView,
     snapshot::{
         BUSIEST_MAX, Busy, DiskView, LeaseView, NodeEntry, NodeStats, RaftView, SecurityView,
@@ -78,6 +79,7 @@ impl Simulated {
             links: Vec::new(),
             disks: Vec::new(),
             status: None,
+            racks: Some(racks(life)),
         };
         NodeEntry {
             node: Node {
@@ -126,6 +128,23 @@ impl Simulated {
 
 const fn transactions(leads: u64) -> TransactionsView {
     TransactionsView { open: leads / 4, stable_age_ms: 1_000, hanging: 0 }
+}
+
+/// Producers are in all three zones, and most consumers read from the replica in their own.
+fn racks(life: &SimulatedNode) -> RackTraffic {
+    let written = life.traffic.bytes_in;
+    let read = life.traffic.bytes_out;
+    RackTraffic::new(|cause| {
+        let (same, other) = match cause {
+            Cause::Produce => (written / 3, written * 2 / 3),
+            Cause::Fetch => (read * 4 / 5, read / 5),
+            Cause::Replication => (0, written * 2),
+            Cause::Compaction => (0, written / 40),
+            Cause::Control => (0, life.flushes * 30),
+            Cause::Repair | Cause::Relay => (0, 0),
+        };
+        RackBytes { same, other, unknown: 0 }
+    })
 }
 
 fn wal(life: &SimulatedNode) -> WalView {

@@ -233,6 +233,7 @@ fn look_at_nodes(broker: &Arc<Broker>, now: &Metadata) {
     if fenced {
         broker.lease.set_fenced("the metadata");
     }
+    broker.racks().follow(now, me.node);
     broker.streams.set_peers(follower_events::peers(now, me.node));
     for partition in broker.partitions().all() {
         broker.look_at_members(&partition);

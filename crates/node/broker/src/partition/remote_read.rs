@@ -223,7 +223,7 @@ async fn read_replicas(
 ) -> Result<Chunk, FetchFailure> {
     let metadata = broker.metadata();
     let id = place.segment.id();
-    let sources = &PeerSources(Arc::clone(&broker.peers));
+    let sources = &PeerSources::for_reads(Arc::clone(&broker.peers));
     let mut requests = Vec::new();
     for &holder in holders {
         let node = metadata.node(holder.node).filter(|node| node.storage == holder.storage);

@@ -33,7 +33,7 @@ pub(crate) const INCOMING_BYTES_MAX: usize = 2 * FRAME_BYTES_MAX;
 /// Kind, number and subject.
 const HEAD_BYTES: usize = 1 + 8 + 1;
 /// Length, kind, number and subject.
-const PREFIX_BYTES: usize = LENGTH_BYTES + HEAD_BYTES;
+pub(super) const PREFIX_BYTES: usize = LENGTH_BYTES + HEAD_BYTES;
 /// The largest header of a push, before its body.
 pub(crate) const PUSH_HEAD_BYTES_MAX: usize = 80;
 /// An idle connection is closed after this time and reopened when needed. A failed host is detected

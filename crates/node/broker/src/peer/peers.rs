@@ -20,6 +20,7 @@ use tokio::{
     time::{Instant, timeout, timeout_at},
 };
 use tracing::debug;
+use walrus_admin_api::rack::Cause;
 use walrus_host::net::{CloseWatch, TcpStream, lookup_host};
 use walrus_metadata::{FeatureLevel, Node};
 use walrus_raft::{CallError, Destination, Lane, Transport};
@@ -31,6 +32,7 @@ use super::{
     hello::{self, Hello, HelloRefusal, PROTOCOL, PeerIdentity},
     tls::PeerTls,
 };
+use crate::rack_counters::{RackCounters, SharedLocality};
 
 /// Connections to other brokers; a cluster needs far fewer.
 const CONNECTIONS_MAX: usize = 4096;
@@ -60,6 +62,7 @@ pub struct Peers {
     tls: Option<Arc<PeerTls>>,
     /// For tasks that open connections.
     own: Weak<Self>,
+    pub(crate) racks: RackCounters,
 }
 
 /// A connection slot.
@@ -75,6 +78,7 @@ struct Live {
     /// The identity that this broker sent.
     said: PeerIdentity,
     peer: PeerIdentity,
+    locality: Arc<SharedLocality>,
     next: AtomicU64,
     waiting: Waiting,
     queue: mpsc::Sender<Outgoing>,
@@ -100,6 +104,7 @@ impl Peers {
             met: Mutex::default(),
             tls,
             own: Weak::clone(own),
+            racks: RackCounters::default(),
         })
     }
 
@@ -173,13 +178,39 @@ impl Peers {
         body: Bytes,
         limit: Duration,
     ) -> Result<(PeerIdentity, Bytes), CallError> {
-        self.ask_in_form((host, port), expected, (lane, subject), |_peer| body, limit).await
+        self.exchange(Cause::Control, (host, port), expected, (lane, subject), |_peer| body, limit)
+            .await
+    }
+
+    /// Like [`Peers::ask`], for a request whose bytes have another cause than [`Cause::Control`].
+    pub(crate) async fn ask_for(
+        &self,
+        cause: Cause,
+        at: (&str, u16),
+        expected: Option<StorageId>,
+        how: (Lane, Subject),
+        body: Bytes,
+        limit: Duration,
+    ) -> Result<(PeerIdentity, Bytes), CallError> {
+        self.exchange(cause, at, expected, how, |_peer| body, limit).await
     }
 
     /// Like [`Peers::ask`], with a body that depends on the other broker: see
     /// [`PeerIdentity::level`].
     pub async fn ask_in_form(
         &self,
+        at: (&str, u16),
+        expected: Option<StorageId>,
+        how: (Lane, Subject),
+        body: impl FnOnce(PeerIdentity) -> Bytes + Send,
+        limit: Duration,
+    ) -> Result<(PeerIdentity, Bytes), CallError> {
+        self.exchange(Cause::Control, at, expected, how, body, limit).await
+    }
+
+    async fn exchange(
+        &self,
+        cause: Cause,
         (host, port): (&str, u16),
         expected: Option<StorageId>,
         (lane, subject): (Lane, Subject),
@@ -198,9 +229,18 @@ impl Peers {
                 there.node, there.storage
             )));
         }
-        let answer = live.request(subject, body(live.peer))?;
+        let count = |body_bytes: usize| {
+            self.racks.count(cause, live.locality.get(), frame::PREFIX_BYTES + body_bytes);
+        };
+        let body = body(live.peer);
+        let request_bytes = body.len();
+        let answer = live.request(subject, body)?;
+        count(request_bytes);
         match timeout_at(until, answer.received).await {
-            Ok(Ok(bytes)) => Ok((live.peer, bytes)),
+            Ok(Ok(bytes)) => {
+                count(bytes.len());
+                Ok((live.peer, bytes))
+            }
             Ok(Err(_)) => Err(CallError::NoAnswer(format!("{host}:{port}: connection lost"))),
             Err(_) => {
                 Err(CallError::NoAnswer(format!("{host}:{port}: no response within {limit:?}")))
@@ -271,7 +311,9 @@ impl Peers {
             let connecting = tokio::spawn(async move {
                 let opened = peers.open(me, &at, port, lane).await?;
                 debug!(host = at, port, peer = %opened.peer.node, ?lane, "connected to a broker");
-                Ok::<_, ConnectError>(Arc::clone(live.insert(Arc::new(Live::start(me, opened)))))
+                let locality = peers.racks.locality_of(opened.peer.node);
+                let started = Arc::new(Live::start(me, opened, locality));
+                Ok::<_, ConnectError>(Arc::clone(live.insert(started)))
             });
             let connected = connecting.await.map_err(|why| not_sent(&why))?;
             connected.map_err(|why| not_sent(&why))
@@ -434,7 +476,11 @@ impl Drop for Turn {
 }
 
 impl Live {
-    fn start(said: PeerIdentity, Opened { peer, mut reader, half, socket: _ }: Opened) -> Self {
+    fn start(
+        said: PeerIdentity,
+        Opened { peer, mut reader, half, socket: _ }: Opened,
+        locality: Arc<SharedLocality>,
+    ) -> Self {
         let (queue, frames) = mpsc::channel(QUEUE_MAX);
         let writer = tokio::spawn(frame::write_all(half, frames));
         let waiting: Waiting = Arc::new(Mutex::new(Some(HashMap::new())));
@@ -448,7 +494,7 @@ impl Live {
             writer.abort();
         });
         let next = AtomicU64::new(1);
-        Self { said, peer, next, waiting, queue, reader: reading.abort_handle() }
+        Self { said, peer, locality, next, waiting, queue, reader: reading.abort_handle() }
     }
 
     fn is_open(&self) -> bool {

@@ -34,6 +34,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 use tracing::{debug, warn};
+use walrus_admin_api::rack::Cause;
 use walrus_host::net::CloseWatch;
 use walrus_raft::Lane;
 use walrus_replication::{ReplicaId, Writer};
@@ -43,7 +44,7 @@ use self::queue::Queue;
 pub use self::spread::connections_per_peer;
 use super::{
     append::{AnswerMessage, AppendMessage, decode_answers},
-    frame::{Kind, PeerReader, Subject},
+    frame::{Kind, PREFIX_BYTES, PeerReader, Subject},
     hello::PeerIdentity,
     peers::{ConnectError, Opened, Peers},
 };
@@ -370,21 +371,30 @@ impl ReplicationStreams {
         *stream.socket.lock() = Arc::downgrade(&socket);
         let _ends = Connected { stream, events, to: there };
         events.connected(there, stream.connection);
+        let locality = self.peers.racks.locality_of(there.node);
+        let count = |bytes| self.peers.racks.count(Cause::Replication, locality.get(), bytes);
         tokio::select! {
-            why = read(&mut reader, there, &**events) => why,
-            error = stream.queue.write(&mut half) => Lost::Write(error),
+            why = read(&mut reader, there, &**events, &count) => why,
+            error = stream.queue.write(&mut half, &count) => Lost::Write(error),
             _ = named.changed() => Lost::Renamed,
         }
     }
 }
 
-async fn read(reader: &mut PeerReader, from: PeerIdentity, events: &dyn FollowerEvents) -> Lost {
+/// Passes answers on until the connection ends. `count` gets the size of each frame.
+async fn read(
+    reader: &mut PeerReader,
+    from: PeerIdentity,
+    events: &dyn FollowerEvents,
+    count: impl Fn(usize),
+) -> Lost {
     loop {
         let frame = match reader.next().await {
             Ok(Some(frame)) => frame,
             Ok(None) => return Lost::Ended,
             Err(why) => return Lost::Read(why.to_string()),
         };
+        count(PREFIX_BYTES + frame.body.len());
         if (frame.kind, frame.subject) != (Kind::Push, Subject::Position.code()) {
             let kind = frame.kind;
             let subject = frame.subject;

@@ -10,6 +10,7 @@ use tokio::{
     time::{Instant, sleep, sleep_until, timeout},
 };
 use tracing::info;
+use walrus_admin_api::rack::Cause;
 use walrus_backup::names::Object;
 use walrus_metadata::Metadata;
 use walrus_raft::Lane;
@@ -45,7 +46,22 @@ pub trait Sources: Send + Sync + 'static {
 
 /// [`Sources`] over [`Peers`].
 #[derive(Debug)]
-pub struct PeerSources(pub Arc<Peers>);
+pub struct PeerSources {
+    peers: Arc<Peers>,
+    cause: Cause,
+}
+
+impl PeerSources {
+    /// For records that this broker stores.
+    pub const fn for_copies(peers: Arc<Peers>) -> Self {
+        Self { peers, cause: Cause::Repair }
+    }
+
+    /// For records that it reads without having a replica.
+    pub(crate) const fn for_reads(peers: Arc<Peers>) -> Self {
+        Self { peers, cause: Cause::Relay }
+    }
+}
 
 impl Sources for PeerSources {
     fn read(
@@ -53,7 +69,8 @@ impl Sources for PeerSources {
         (host, port): PeerAddress,
         wanted: Wanted,
     ) -> BoxFuture<'static, Result<Bytes, PeerError>> {
-        let peers = Arc::clone(&self.0);
+        let peers = Arc::clone(&self.peers);
+        let cause = self.cause;
         let storage = match &wanted {
             Wanted::Batches(ReadRequest { storage, .. })
             | Wanted::Producers(ProducersRequest { storage, .. }) => *storage,
@@ -61,7 +78,8 @@ impl Sources for PeerSources {
         Box::pin(async move {
             let how = (Lane::Copy, Subject::Read);
             let body = messages::encode(&wanted);
-            let asked = peers.ask((&host, port), Some(storage), how, body, READ_MAX).await;
+            let asked =
+                peers.ask_for(cause, (&host, port), Some(storage), how, body, READ_MAX).await;
             let (_peer, found) = asked?;
             messages::decode_found(&found)
         })

@@ -12,6 +12,7 @@ mod cluster;
 mod ecosystem;
 mod health;
 mod links;
+mod racks;
 mod storage;
 mod topics;
 
@@ -21,7 +22,7 @@ use super::{
 };
 
 /// All metrics by subject, in the order of the page.
-pub(super) const SUBJECTS: [(&str, &[Family]); 17] = [
+pub(super) const SUBJECTS: [(&str, &[Family]); 18] = [
     ("Health", health::HEALTH),
     ("Node", clients::NODE),
     ("Clients", clients::CLIENTS),
@@ -31,6 +32,7 @@ pub(super) const SUBJECTS: [(&str, &[Family]); 17] = [
     ("Segments", storage::SEGMENTS),
     ("Metadata quorum (Raft)", cluster::RAFT),
     ("Cluster and partitions", cluster::CLUSTER),
+    ("Racks", racks::RACKS),
     ("Consumer groups", cluster::GROUPS),
     ("Transactions", ecosystem::TRANSACTIONS),
     ("Compaction", ecosystem::COMPACTION),

@@ -128,6 +128,7 @@ mod tests {
             links: Vec::new(),
             disks: Vec::new(),
             status: None,
+            racks: None,
         }
     }
 }

@@ -84,8 +84,9 @@ impl Queue {
         true
     }
 
-    /// Writes queued messages until the socket fails.
-    pub(super) async fn write(&self, half: &mut WriteHalf) -> io::Error {
+    /// Writes queued messages until the socket fails. `count` gets the bytes of those that were
+    /// written together.
+    pub(super) async fn write(&self, half: &mut WriteHalf, count: impl Fn(usize)) -> io::Error {
         let mut frames = Vec::new();
         loop {
             std::mem::swap(&mut self.waiting.lock().frames, &mut frames);
@@ -94,11 +95,15 @@ impl Queue {
                 self.filled.notified().await;
                 continue;
             }
+            let mut written_bytes = 0;
             let left = |bytes| {
+                written_bytes += bytes;
                 self.bytes.fetch_sub(bytes, Relaxed);
                 self.frames.fetch_sub(1, Relaxed);
             };
-            if let Err(error) = frame::write_frames(half, &mut frames, left).await {
+            let written = frame::write_frames(half, &mut frames, left).await;
+            count(written_bytes);
+            if let Err(error) = written {
                 return error;
             }
         }
