@@ -39,6 +39,7 @@ mod open_files;
 mod order;
 mod pins;
 mod quotas;
+mod rack_traffic;
 mod reads;
 mod recover;
 mod released_data;

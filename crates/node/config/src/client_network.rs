@@ -4,6 +4,7 @@ use std::{fmt, net::IpAddr, str::FromStr};
 
 use crate::{
     KafkaKind,
+    client_racks::RackRange,
     setting::{Setting, ValueList, whole},
 };
 
@@ -16,17 +17,19 @@ pub struct ClientNetwork {
     pub connections_per_second_max: u32,
     /// The addresses for which `client.connections-per-ip-max` does not apply.
     pub address_limits: Vec<AddressLimit>,
+    /// The racks of clients, by their addresses.
+    pub racks: Vec<RackRange>,
 }
 
 impl Default for ClientNetwork {
     fn default() -> Self {
-        Self { connections_per_second_max: RATE_MAX, address_limits: Vec::new() }
+        Self { connections_per_second_max: RATE_MAX, address_limits: Vec::new(), racks: Vec::new() }
     }
 }
 
 impl ClientNetwork {
     pub(crate) fn settings(&mut self) -> Vec<Setting<'_>> {
-        let Self { connections_per_second_max, address_limits } = self;
+        let Self { connections_per_second_max, address_limits, racks } = self;
         vec![
             Setting::new(
                 "client.connections-per-second-max",
@@ -49,6 +52,17 @@ impl ClientNetwork {
                 },
             )
             .kafka("max.connections.per.ip.overrides", KafkaKind::String),
+            Setting::new(
+                "client.racks",
+                "The racks of clients by their addresses, to count the bytes that cross racks",
+                "Name the subnet of each zone. Otherwise only consumers with client.rack have a \
+                 known rack.",
+                ValueList {
+                    at: racks,
+                    allowed: "ranges of addresses with their racks, such as \
+                              10.0.1.0/24=zone-a,10.0.2.0/24=zone-b",
+                },
+            ),
         ]
     }
 }

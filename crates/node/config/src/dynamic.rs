@@ -68,6 +68,7 @@ pub const KEYS: &[(&str, Reach)] = &[
     ("client.connections-per-ip-overrides", Reach::Node),
     ("client.connections-per-second-max", Reach::Node),
     ("client.idle-ms", Reach::Node),
+    ("client.racks", Reach::Node),
     ("compaction.memory-mib", Reach::Node),
     ("compaction.mib-per-second", Reach::Node),
     ("compaction.threads", Reach::Node),
@@ -117,6 +118,7 @@ pub const KEYS: &[(&str, Reach)] = &[
 const FURTHER_KEYS: &[&str] = &[
     "client.connections-per-ip-overrides",
     "client.connections-per-second-max",
+    "client.racks",
     "groups.consumer-assignment-ms",
     "groups.share-assignment-ms",
     "groups.streams-assignment-ms",

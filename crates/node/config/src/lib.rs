@@ -17,6 +17,7 @@ mod balance;
 mod bucket;
 mod client_listeners;
 mod client_network;
+mod client_racks;
 mod compaction;
 mod contradictions;
 mod dev;

@@ -4,7 +4,10 @@
 use std::{
     collections::BTreeMap,
     net::IpAddr,
-    sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed},
+    sync::atomic::{
+        AtomicU32, AtomicU64,
+        Ordering::{Acquire, Relaxed, Release},
+    },
     time::Duration,
 };
 
@@ -13,17 +16,18 @@ use serde_json::Value;
 
 use super::{
     ClientConfig, Config, LogFilter, NodeConfig, Source, client_network::ClientNetwork,
-    load::Listed,
+    client_racks, load::Listed,
 };
 
 /// The settings that SIGHUP changes: those of [`Live`] and the log filter. All others need a
 /// restart.
-const LIVE: [&str; 7] = [
+const LIVE: [&str; 8] = [
     "client.connections-max",
     "client.connections-per-ip-max",
     "client.connections-per-ip-overrides",
     "client.connections-per-second-max",
     "client.idle-ms",
+    "client.racks",
     "log.filter",
     "node.stop-ms",
 ];
@@ -53,6 +57,8 @@ pub struct Live {
     idle_ms: AtomicU64,
     stop_ms: AtomicU64,
     network: RwLock<ClientNetwork>,
+    /// Increases after each change of `network`.
+    network_version: AtomicU64,
     layers: Mutex<Layers>,
 }
 
@@ -64,6 +70,7 @@ impl Default for Live {
             idle_ms: AtomicU64::new(0),
             stop_ms: AtomicU64::new(0),
             network: RwLock::default(),
+            network_version: AtomicU64::new(0),
             layers: Mutex::default(),
         };
         live.set(&ClientConfig::default(), &NodeConfig::default());
@@ -78,6 +85,7 @@ impl Live {
         self.idle_ms.store(client.idle_ms, Relaxed);
         self.stop_ms.store(node.stop_ms, Relaxed);
         *self.network.write() = client.network.clone();
+        self.network_version.fetch_add(1, Release);
     }
 
     pub(super) fn reloaded(&self) -> Layer {
@@ -120,6 +128,16 @@ impl Live {
         let address = address.to_canonical();
         let limit = network.address_limits.iter().rfind(|limit| limit.address == address)?;
         Some(usize::try_from(limit.connections_max).unwrap_or(usize::MAX))
+    }
+
+    /// The rack that `client.racks` names for an address.
+    pub fn rack_of(&self, address: IpAddr) -> Option<String> {
+        client_racks::rack_of(&self.network.read().racks, address).map(str::to_owned)
+    }
+
+    /// A number above 0 that changes whenever the result of [`Self::rack_of`] may have.
+    pub fn racks_version(&self) -> u64 {
+        self.network_version.load(Acquire)
     }
 
     /// The time between two new client connections at the highest rate.

@@ -25,6 +25,7 @@ use walrus_types::{NodeId, UptimeMs, limits::CLIENT_ID_BYTES_MAX};
 use walrus_wire::Api;
 
 use super::{
+    client_rack::ClientRack,
     fetch_positions::FetchPositions,
     tally::{Tallies, Tally},
 };
@@ -72,6 +73,7 @@ pub struct Connection {
     paused_by: Mutex<Option<(Applied, Arc<str>)>>,
     /// Refused batches of a producer without idempotence.
     pub pipeline: SharedPipeline,
+    pub rack: ClientRack,
     /// Where it reads.
     pub fetch_positions: Mutex<FetchPositions>,
     /// Number of requests of each kind, in the order of [`ACTIVITIES`].
@@ -177,6 +179,7 @@ impl Connection {
             paused_ms: AtomicU64::new(0),
             paused_by: Mutex::new(None),
             pipeline: SharedPipeline::default(),
+            rack: ClientRack::new(address.ip()),
             fetch_positions: Mutex::default(),
             did: Default::default(),
             tally: Mutex::default(),

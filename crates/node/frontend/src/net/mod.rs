@@ -5,6 +5,7 @@
 //! [`replies`] sends responses in the order of the requests; [`held_reply`] delays one of them.
 
 pub(crate) mod client;
+pub mod client_rack;
 pub mod clients;
 pub(crate) mod encryption;
 pub mod fetch_positions;

@@ -15,7 +15,7 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use tokio::time::Instant;
-use walrus_admin_api::connection::Activity;
+use walrus_admin_api::{connection::Activity, rack::Cause};
 use walrus_broker::{
     TopicView,
     nodes::is_alone,
@@ -77,15 +77,18 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
         Command::Register { topic } => register(frontend, topic, &failures).await,
         Command::Put { topic, payload } => {
             frontend.throttle(client, None).charge(Kind::Produce, frame.len());
+            client.connection.rack.count(&frontend.broker, Cause::Produce, frame.len());
             put(frontend, topic, frame.slice_ref(payload), failures).await
         }
         Command::Get { topic } => {
             let throttle = frontend.throttle(client, None);
             let frontend = Arc::clone(frontend);
             let topic = topic.to_owned();
+            let connection = Arc::clone(&client.connection);
             Reply::later(async move {
                 let frames = get(&frontend, &topic).await.unwrap_or_else(|why| failures.reply(why));
                 throttle.charge(Kind::Fetch, frames.bytes());
+                connection.rack.count(&frontend.broker, Cause::Fetch, frames.bytes());
                 frames
             })
         }

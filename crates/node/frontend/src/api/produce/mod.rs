@@ -25,6 +25,7 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use tokio::time::Instant;
+use walrus_admin_api::rack::Cause;
 use walrus_wire::kafka_protocol::messages::ProduceRequest;
 
 pub(crate) use self::{acks_zero::AcksZeroErrors, timestamps_in_seconds::SecondsWarnings};
@@ -47,6 +48,7 @@ pub(crate) async fn begin(
     frame: Bytes,
 ) -> Reply {
     let began = Instant::now();
+    client.connection.rack.count(&frontend.broker, Cause::Produce, frame.len());
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0));
     let has_response = request.acks != 0;
     let responses = respond::topics_of(&request);

@@ -10,6 +10,7 @@ use tokio::{
     sync::OwnedSemaphorePermit,
     time::{Instant, sleep, sleep_until, timeout_at},
 };
+use walrus_admin_api::rack::Cause;
 use walrus_broker::partition::registry::Unavailable;
 use walrus_groups::GROUP_NAME_BYTES_MAX;
 use walrus_queues::{Demand, Refused, Verdicts};
@@ -288,6 +289,7 @@ impl Exchange {
         let records = ranges.map(|offsets| offsets.end.since(offsets.start)).sum();
         session.connection.tally().read(id, records, bytes);
         self.frontend.broker.metrics.fetched(bytes);
+        session.connection.rack.count(&self.frontend.broker, Cause::Fetch, bytes);
         self.head.throttle.charge(Kind::Fetch, bytes);
     }
 

@@ -1,0 +1,135 @@
+//! Nodes count the bytes that cross racks, each under its cause and only once.
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result, ensure};
+use rdkafka::{
+    Offset, TopicPartitionList,
+    consumer::{BaseConsumer, Consumer as _},
+    producer::{BaseRecord, DefaultProducerContext, Producer as _, ThreadedProducer},
+};
+use walrus_load::topic;
+use walrus_testing::wait::{PATIENCE, eventually};
+use walrus_tests::{Cluster, NodeSettings, folder, load::Topics};
+
+const RECORDS: u64 = 20;
+const RECORD_BYTES: usize = 50_000;
+/// The bytes that the tests produce at once.
+const PAYLOAD_BYTES: u64 = RECORDS * RECORD_BYTES as u64;
+
+type Producer = ThreadedProducer<DefaultProducerContext>;
+
+fn in_rack(rack: impl std::fmt::Display) -> NodeSettings {
+    NodeSettings::default().flag("--rack", format!("zone-{rack}"))
+}
+
+fn produce(producer: &Producer) -> Result<()> {
+    let value = vec![7; RECORD_BYTES];
+    for _ in 0..RECORDS {
+        producer.send(BaseRecord::<(), _>::to("t").payload(&value)).map_err(|(why, _)| why)?;
+    }
+    Ok(producer.flush(PATIENCE)?)
+}
+
+/// Reads the first payload. An empty `rack` is none.
+fn consume(cluster: &Cluster, rack: &str) -> Result<()> {
+    let consumer: BaseConsumer = cluster.client().consumer()?.set("client.rack", rack).create()?;
+    let mut assigned = TopicPartitionList::new();
+    assigned.add_partition_offset("t", 0, Offset::Beginning)?;
+    consumer.assign(&assigned)?;
+    for _ in 0..RECORDS {
+        eventually("a record", || {
+            consumer.poll(Duration::from_millis(50)).context("nothing has come")??;
+            Ok(())
+        })?;
+    }
+    Ok(())
+}
+
+/// Waits until the three nodes together have counted so many payloads for the same rack, another
+/// and an unknown one. Headers may add 2 %.
+fn check(cluster: &Cluster, cause: &str, payloads: [u64; 3]) -> Result<()> {
+    eventually(cause, || {
+        for (locality, payloads) in ["same", "other", "unknown"].into_iter().zip(payloads) {
+            let name = format!(
+                "walrus_rack_traffic_bytes_total{{cause=\"{cause}\",locality=\"{locality}\"}}"
+            );
+            let mut bytes = 0;
+            for id in 1..=3 {
+                bytes += cluster.node(id).metric(&name)?;
+            }
+            let least = payloads * PAYLOAD_BYTES;
+            ensure!(
+                (least..=least + least / 50).contains(&bytes),
+                "{name} is {bytes}, not {least}"
+            );
+        }
+        Ok(())
+    })
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn the_bytes_of_clients_and_followers_count_by_the_rack_of_the_other_end() -> Result<()> {
+    let folder = folder()?;
+    let cluster = Cluster::start_each(folder.path(), 3, in_rack)?;
+    topic::create(&cluster.client(), &Topics::one("t", 1), 3, &[])?;
+    let leader = cluster.leader(1, "t", 0)?;
+    let producer: Producer = cluster.client().admin()?.create()?;
+    produce(&producer)?;
+    check(&cluster, "produce", [0, 0, 1])?;
+    check(&cluster, "replication", [0, 2, 0])?;
+
+    for (rack, payloads) in [
+        (String::new(), [0, 0, 1]),
+        (format!("zone-{leader}"), [1, 0, 1]),
+        ("elsewhere".to_owned(), [1, 1, 1]),
+    ] {
+        consume(&cluster, &rack)?;
+        check(&cluster, "fetch", payloads)?;
+    }
+
+    // The producer keeps its connection.
+    for (zone, payloads) in [(leader, [1, 0, 1]), (leader % 3 + 1, [1, 1, 1])] {
+        let setting = format!("client.racks=127.0.0.0/8=zone-{zone}");
+        cluster.ctl(&["config", "set", &setting, "--yes"])?;
+        eventually("the setting at the leader", || {
+            let settings = cluster.ctl_json(&[
+                "config",
+                "get",
+                "client.racks",
+                "--node",
+                &leader.to_string(),
+            ])?;
+            ensure!(settings.to_string().contains(&format!("zone-{zone}")), "{settings}");
+            Ok(())
+        })?;
+        produce(&producer)?;
+        check(&cluster, "produce", payloads)?;
+    }
+    let stats = cluster.node(leader).admin().document("/v1/self/vitals")?;
+    ensure!(stats["racks"]["replication"]["other"].as_u64() >= Some(4 * PAYLOAD_BYTES), "{stats}");
+    ensure!(stats["racks"]["control"]["other"].as_u64() > Some(0), "{stats}");
+    Ok(())
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn a_read_through_another_node_and_a_copy_have_causes_of_their_own() -> Result<()> {
+    let folder = folder()?;
+    let cluster = Cluster::start_each(folder.path(), 3, in_rack)?;
+    topic::create(&cluster.client(), &Topics::one("t", 1), 1, &[])?;
+    let first = cluster.leader(1, "t", 0)?;
+    produce(&cluster.client().admin()?.create()?)?;
+
+    // The sealed segment stays on the first node, and the next leader has no replica of it.
+    cluster.ctl(&["node", "drain", &first.to_string(), "--leaders-only", "--yes", "--wait"])?;
+    ensure!(cluster.leader(1, "t", 0)? != first);
+    consume(&cluster, "")?;
+    check(&cluster, "relay", [0, 1, 0])?;
+    check(&cluster, "repair", [0, 0, 0])?;
+
+    cluster.ctl(&["node", "drain", &first.to_string(), "--yes", "--wait"])?;
+    check(&cluster, "repair", [0, 1, 0])?;
+    check(&cluster, "replication", [0, 0, 0])
+}
