@@ -1,8 +1,11 @@
 //! Rates of each node, from the totals of two snapshots.
 
-use std::collections::BTreeMap;
+use std::{array, collections::BTreeMap, ops::Add};
 
-use walrus_admin_api::snapshot::{NodeStats, Snapshot};
+use walrus_admin_api::{
+    rack::Cause,
+    snapshot::{NodeStats, Snapshot},
+};
 use walrus_types::{BrokerEpoch, NodeId};
 
 /// Rates of one node, per second.
@@ -23,6 +26,28 @@ pub struct Rate {
     pub direct_bytes: f64,
     /// CPU usage in cores: 1 is one full core. `None` if the node does not report it.
     pub cores: Option<f64>,
+    /// In the order of [`Cause::ALL`]; all 0 if the node does not report them.
+    pub racks: [RackRate; Cause::ALL.len()],
+}
+
+/// Bytes per second, by the rack of the other end.
+#[derive(Debug, Clone, Copy, PartialEq, Default)]
+pub struct RackRate {
+    pub same: f64,
+    pub other: f64,
+    pub unknown: f64,
+}
+
+impl Add for RackRate {
+    type Output = Self;
+
+    fn add(self, more: Self) -> Self {
+        Self {
+            same: self.same + more.same,
+            other: self.other + more.other,
+            unknown: self.unknown + more.unknown,
+        }
+    }
 }
 
 /// Rates of all nodes.
@@ -76,6 +101,7 @@ impl Rates {
             logged_bytes: sum.logged_bytes + rate.logged_bytes,
             direct_bytes: sum.direct_bytes + rate.direct_bytes,
             cores: sum.cores.zip(rate.cores).map(|(sum, cores)| sum + cores),
+            racks: array::from_fn(|at| sum.racks[at] + rate.racks[at]),
         })
     }
 }
@@ -89,7 +115,20 @@ fn between(before: &NodeStats, now: &NodeStats) -> Option<Rate> {
     let from = &before.traffic;
     let to = &now.traffic;
     let direct = |stats: &NodeStats| stats.store.writes.map_or(0, |writes| writes.direct_bytes);
+    let mut racks = [RackRate::default(); Cause::ALL.len()];
+    if let (Some(before), Some(now)) = (&before.racks, &now.racks) {
+        for cause in Cause::ALL {
+            let from = before.of(cause);
+            let to = now.of(cause);
+            racks[cause as usize] = RackRate {
+                same: per_second(from.same, to.same)?,
+                other: per_second(from.other, to.other)?,
+                unknown: per_second(from.unknown, to.unknown)?,
+            };
+        }
+    }
     Some(Rate {
+        racks,
         records_in: per_second(from.records_in, to.records_in)?,
         bytes_in: per_second(from.bytes_in, to.bytes_in)?,
         bytes_out: per_second(from.bytes_out, to.bytes_out)?,

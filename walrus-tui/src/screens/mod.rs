@@ -20,6 +20,7 @@ mod panels;
 mod partition;
 mod partitions;
 mod playbooks;
+mod racks;
 mod raft;
 mod records;
 mod rejections;

@@ -6,7 +6,7 @@ use walrus_admin_api::{
     snapshot::{NodeEntry, NodeStats, Snapshot},
 };
 
-use super::{charts, node_row::NodeRow, objects, panels};
+use super::{charts, node_row::NodeRow, objects, panels, racks};
 use crate::{
     app::{App, lists::Listing},
     format::text,
@@ -40,11 +40,12 @@ pub(super) fn page<'a>(app: &'a App, snapshot: &'a Snapshot) -> Page<'a> {
     let mut page = vec![list.into()];
     let chosen = app.lists.of(Listing::Nodes).chosen_row();
     if let Some(entry) = chosen.and_then(|(at, _)| snapshot.nodes.get(at)) {
-        let charts = charts::of_nodes(app, &[entry.node.node]).into_iter().zip(3..);
+        let charts = charts::of_nodes(app, &[entry.node.node]).into_iter().zip(4..);
         let mut main = vec![facts(&NodeRow { app, entry }).rank(1)];
         if let Some(stats) = &entry.vitals {
-            main.push(Panel::new("As it sees itself", own_facts(stats)).rank(2));
+            main.push(Panel::new("As it sees itself", own_facts(stats)).rank(3));
         }
+        main.extend(racks::panel(app, snapshot).map(|panel| panel.rank(2)));
         let side = charts.map(|(chart, rank)| chart.rank(rank)).collect();
         page.push(Block::Beside { main, side });
     }
