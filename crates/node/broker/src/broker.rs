@@ -25,6 +25,7 @@ use walrus_types::{
 };
 
 use crate::{
+    GROUPS_TOPIC, TRANSACTIONS_TOPIC,
     bucket::ClusterBucket,
     clock::{Clock, Timekeeper},
     compaction_stats::Compactions,
@@ -43,16 +44,12 @@ use crate::{
     retention_stats::RetentionStats,
     scrub_stats::Scrubs,
     settings::SettingsCache,
+    topic_config,
     waiting_events::NodeEvents,
 };
 
 /// How long a planned move of a leader waits for the members of share groups.
 pub(crate) const HOLDERS_WAIT_MAX: Duration = Duration::from_secs(3);
-
-pub const GROUPS_TOPIC: &str = "__consumer_offsets";
-pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
-/// Topics that only brokers write.
-pub const INTERNAL_TOPICS: [&str; 3] = [GROUPS_TOPIC, "__share_group_state", TRANSACTIONS_TOPIC];
 
 /// Average interval between two rolls of one partition.
 const ROLL_INTERVAL_MS: u64 = 20;
@@ -251,7 +248,7 @@ impl Broker {
         {
             return TopicView { topic: Arc::clone(topic), config: Arc::clone(config) };
         }
-        let config = Arc::new(crate::topic_config::of(topic, &settings.topics));
+        let config = Arc::new(topic_config::of(topic, &settings.topics));
         let entry = (Arc::clone(topic), settings, Arc::clone(&config));
         self.topic_configs.write().insert(topic.id, entry);
         TopicView { topic: Arc::clone(topic), config }

@@ -33,6 +33,7 @@ pub mod disk;
 pub mod disks;
 pub mod frames;
 pub mod gc;
+mod internal_topics;
 pub mod kept_files;
 pub mod lease;
 pub mod node_events;
@@ -56,8 +57,6 @@ mod wait;
 mod waiting_events;
 mod watchers;
 
-pub use broker::{
-    Broker, GROUPS_TOPIC, HeldCursors, INTERNAL_TOPICS, Identity, Parts, ServesClients,
-    TRANSACTIONS_TOPIC, TopicView,
-};
+pub use broker::{Broker, HeldCursors, Identity, Parts, ServesClients, TopicView};
+pub use internal_topics::{GROUPS_TOPIC, INTERNAL_TOPICS, TRANSACTIONS_TOPIC};
 pub use start::start;

@@ -20,7 +20,7 @@ use walrus_types::{
 
 use crate::{
     Broker, INTERNAL_TOPICS, TopicView, clock, controller::apply_metadata, gc, node_events,
-    partition::Partition, retention_stats::RetentionPass,
+    partition::Partition, retention_stats::RetentionPass, topic_config,
 };
 
 /// Runs until the broker stops.
@@ -63,7 +63,7 @@ async fn look(broker: &Arc<Broker>) {
         }
         let view = TopicView {
             topic: Arc::clone(topic),
-            config: Arc::new(crate::topic_config::of(topic, &defaults)),
+            config: Arc::new(topic_config::of(topic, &defaults)),
         };
         for (index, chain) in topic.partitions() {
             let id = TopicPartition { topic: topic.id, partition: *index };

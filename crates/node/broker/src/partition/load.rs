@@ -21,7 +21,8 @@ use walrus_types::{Offset, TimestampMs, TopicPartition};
 
 use super::{Attempt, Partition, cut, mirror, read::segment_id, registry::Unavailable, roll};
 use crate::{
-    broker::{Broker, INTERNAL_TOPICS, TopicView},
+    INTERNAL_TOPICS,
+    broker::{Broker, TopicView},
     node_events, nodes,
     replica::table::feed,
 };
