@@ -1,6 +1,6 @@
 //! Which configs a mirror takes from its source.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::{TopicConfig, check, entry, validation::is_about_schemas};
 
@@ -36,7 +36,11 @@ impl Copied {
         let mut copied = Self::default();
         let defaults = TopicConfig::defaults(&crate::Config::default());
         let mut timestamp_limits = BTreeMap::new();
+        let mut own_names = BTreeSet::new();
         for (name, value, is_set) in theirs {
+            if is_set {
+                own_names.insert(name);
+            }
             if [TIMESTAMP_AFTER, TIMESTAMP_BEFORE, TIMESTAMP_DIFFERENCE].contains(&name)
                 && let Ok(limit_ms @ 0..) = value.parse::<i64>()
             {
@@ -60,6 +64,13 @@ impl Copied {
         }
         if !copied.is_of_walrus {
             copied.add_timestamp_limits(&timestamp_limits);
+        } else if own_names.contains(TIMESTAMP_DIFFERENCE) {
+            // That config replaces the inherited limits, but it would not replace copies of them.
+            for name in [TIMESTAMP_AFTER, TIMESTAMP_BEFORE] {
+                if !own_names.contains(name) {
+                    copied.configs.remove(name);
+                }
+            }
         }
         copied
     }
@@ -102,6 +113,7 @@ mod tests {
         let after = |value| (TIMESTAMP_AFTER, value, false);
         let before = |value| (TIMESTAMP_BEFORE, value, false);
         let both = |value| (TIMESTAMP_DIFFERENCE, value, false);
+        let own_both = (TIMESTAMP_DIFFERENCE, "5", true);
         let walrus = ("walrus.rollover.leader", "keep", false);
         for (source, theirs, expected_after, expected_before) in [
             ("Kafka 2.8", vec![both(never)], Some(never), Some(never)),
@@ -111,6 +123,7 @@ mod tests {
             ("Kafka 3.6, an hour", vec![after(hour), both("5")], Some(hour), Some("5")),
             ("Kafka 4", vec![after(hour), before(never)], Some(hour), Some(never)),
             ("Walrus", vec![walrus, after(never), both("5")], Some(never), None),
+            ("Walrus, own limit", vec![walrus, after(hour), own_both], None, None),
         ] {
             let configs = Copied::of(theirs.into_iter()).configs;
             let limit = |name: &str| configs.get(name).map(String::as_str);

@@ -6,6 +6,7 @@
 
 pub mod copied;
 mod defaults;
+mod of_node;
 mod table;
 mod tiering;
 pub mod validation;
@@ -327,21 +328,6 @@ impl TopicConfig {
         key_validation: validation::Validation::OFF,
         value_validation: validation::Validation::OFF,
     };
-
-    /// The values of a topic without configs of its own.
-    pub fn defaults(config: &crate::Config) -> Self {
-        config.topics.config_defaults.over(Self {
-            retention_ms: config.topics.retention_ms,
-            retention_bytes: config.topics.retention_bytes,
-            retention_generations: config.topics.retention_generations,
-            segment_bytes: config.segments.bytes_max.into(),
-            segment_ms: config.segments.age_ms_max,
-            segment_entries: config.segments.entries_max.into(),
-            batch_bytes_max: config.topics.message_bytes_max.into(),
-            min_insync_replicas: config.topics.min_insync_replicas.into(),
-            ..Self::BUILT_IN
-        })
-    }
 
     /// These defaults with the configs of a topic, which passed [`check`] when they were set. For
     /// one that no longer passes, after an upgrade, the default applies.
