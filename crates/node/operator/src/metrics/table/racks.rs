@@ -2,7 +2,10 @@
 
 use walrus_admin_api::rack::{Cause, RackBytes};
 
-use super::{Family, Samples, Scrape};
+use crate::metrics::{
+    family::{Family, Scrape},
+    format::Samples,
+};
 
 pub(super) const RACKS: &[Family] = &[Family::counter(
     "walrus_rack_traffic_bytes_total",
