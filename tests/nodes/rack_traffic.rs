@@ -16,6 +16,8 @@ const RECORDS: u64 = 20;
 const RECORD_BYTES: usize = 50_000;
 /// The bytes that the tests produce at once.
 const PAYLOAD_BYTES: u64 = RECORDS * RECORD_BYTES as u64;
+/// What the headers of batches, requests and frames may add to a count.
+const HEADERS_BYTES_MAX: u64 = 20_000;
 
 type Producer = ThreadedProducer<DefaultProducerContext>;
 
@@ -37,17 +39,18 @@ fn consume(cluster: &Cluster, rack: &str) -> Result<()> {
     let mut assigned = TopicPartitionList::new();
     assigned.add_partition_offset("t", 0, Offset::Beginning)?;
     consumer.assign(&assigned)?;
-    for _ in 0..RECORDS {
-        eventually("a record", || {
-            consumer.poll(Duration::from_millis(50)).context("nothing has come")??;
-            Ok(())
+    let mut bytes = 0;
+    while bytes < PAYLOAD_BYTES {
+        bytes += eventually("a record", || {
+            let record = consumer.poll(Duration::from_millis(50)).context("nothing has come")??;
+            Ok(record.payload_len() as u64)
         })?;
     }
     Ok(())
 }
 
 /// Waits until the three nodes together have counted so many payloads for the same rack, another
-/// and an unknown one. Headers may add 2 %.
+/// and an unknown one.
 fn check(cluster: &Cluster, cause: &str, payloads: [u64; 3]) -> Result<()> {
     eventually(cause, || {
         for (locality, payloads) in ["same", "other", "unknown"].into_iter().zip(payloads) {
@@ -60,7 +63,7 @@ fn check(cluster: &Cluster, cause: &str, payloads: [u64; 3]) -> Result<()> {
             }
             let least = payloads * PAYLOAD_BYTES;
             ensure!(
-                (least..=least + least / 50).contains(&bytes),
+                (least..=least + HEADERS_BYTES_MAX).contains(&bytes),
                 "{name} is {bytes}, not {least}"
             );
         }
@@ -73,9 +76,13 @@ fn check(cluster: &Cluster, cause: &str, payloads: [u64; 3]) -> Result<()> {
 fn the_bytes_of_clients_and_followers_count_by_the_rack_of_the_other_end() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start_each(folder.path(), 3, in_rack)?;
-    topic::create(&cluster.client(), &Topics::one("t", 1), 3, &[])?;
+    let on_all_replicas = ("min.insync.replicas".to_owned(), "3".to_owned());
+    topic::create(&cluster.client(), &Topics::one("t", 1), 3, &[on_all_replicas])?;
     let leader = cluster.leader(1, "t", 0)?;
     let producer: Producer = cluster.client().admin()?.create()?;
+    // What a leader sends before its followers are ready is sent twice.
+    producer.send(BaseRecord::<(), _>::to("t").payload("first")).map_err(|(why, _)| why)?;
+    producer.flush(PATIENCE)?;
     produce(&producer)?;
     check(&cluster, "produce", [0, 0, 1])?;
     check(&cluster, "replication", [0, 2, 0])?;
@@ -108,7 +115,7 @@ fn the_bytes_of_clients_and_followers_count_by_the_rack_of_the_other_end() -> Re
         check(&cluster, "produce", payloads)?;
     }
     let stats = cluster.node(leader).admin().document("/v1/self/vitals")?;
-    ensure!(stats["racks"]["replication"]["other"].as_u64() >= Some(4 * PAYLOAD_BYTES), "{stats}");
+    ensure!(stats["racks"]["replication"]["other"].as_u64() >= Some(6 * PAYLOAD_BYTES), "{stats}");
     ensure!(stats["racks"]["control"]["other"].as_u64() > Some(0), "{stats}");
     Ok(())
 }
@@ -117,19 +124,25 @@ fn the_bytes_of_clients_and_followers_count_by_the_rack_of_the_other_end() -> Re
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_read_through_another_node_and_a_copy_have_causes_of_their_own() -> Result<()> {
     let folder = folder()?;
-    let cluster = Cluster::start_each(folder.path(), 3, in_rack)?;
-    topic::create(&cluster.client(), &Topics::one("t", 1), 1, &[])?;
+    let mut cluster = Cluster::start_each(folder.path(), 3, in_rack)?;
+    topic::create(&cluster.client(), &Topics::one("t", 1), 2, &[])?;
     let first = cluster.leader(1, "t", 0)?;
     produce(&cluster.client().admin()?.create()?)?;
+    let chain = cluster.node(first).admin().document("/v1/topics/t/partitions/0/segments")?;
+    let replicas = chain["items"][0]["members"].as_array().context("no replicas")?;
+    let third =
+        (1..=3).find(|id: &i32| !replicas.contains(&(*id).into())).context("no third node")?;
 
-    // The sealed segment stays on the first node, and the next leader has no replica of it.
-    cluster.ctl(&["node", "drain", &first.to_string(), "--leaders-only", "--yes", "--wait"])?;
-    ensure!(cluster.leader(1, "t", 0)? != first);
+    // While the first leader is away, the third node gets a replica of the open segment only.
+    cluster.node_mut(first).terminate()?;
+    eventually("a leader without the sealed segment", || {
+        cluster.ctl(&["segment", "move-leader", "t/0", &third.to_string(), "--yes", "--wait"])
+    })?;
+    cluster.node_mut(first).restart()?;
     consume(&cluster, "")?;
     check(&cluster, "relay", [0, 1, 0])?;
     check(&cluster, "repair", [0, 0, 0])?;
 
-    cluster.ctl(&["node", "drain", &first.to_string(), "--yes", "--wait"])?;
-    check(&cluster, "repair", [0, 1, 0])?;
-    check(&cluster, "replication", [0, 0, 0])
+    cluster.ctl(&["topic", "replication-factor", "t", "--to", "3", "--yes"])?;
+    check(&cluster, "repair", [0, 1, 0])
 }

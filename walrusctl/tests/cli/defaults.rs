@@ -85,7 +85,7 @@ fn a_default_policy_is_planned_and_applies_to_the_topics_of_users_that_set_none(
     write_key_twice(node, "inherits")?;
     done(node, "consume own --group readers")?;
 
-    let plan = done(node, "config set log.cleanup.policy=compact --yes")?;
+    let plan = say(node, "config set log.cleanup.policy=compact --yes", "")?.printed();
     ensure!(plan.contains("inherits: 1 of its 3 records have no key"), "{plan}");
     ensure!(!plan.contains("own:") && !plan.contains("__consumer_offsets"), "{plan}");
     until("compaction", || has_records(node, "inherits", 1))?;
