@@ -43,10 +43,10 @@ pub(super) fn page<'a>(app: &'a App, snapshot: &'a Snapshot) -> Page<'a> {
         let charts = charts::of_nodes(app, &[entry.node.node]).into_iter().zip(4..);
         let mut main = vec![facts(&NodeRow { app, entry }).rank(1)];
         if let Some(stats) = &entry.vitals {
-            main.push(Panel::new("As it sees itself", own_facts(stats)).rank(3));
+            main.push(Panel::new("As it sees itself", own_facts(stats)).rank(2));
         }
-        main.extend(racks::panel(app, snapshot).map(|panel| panel.rank(2)));
-        let side = charts.map(|(chart, rank)| chart.rank(rank)).collect();
+        let mut side = Vec::from_iter(racks::panel(app, snapshot).map(|panel| panel.rank(3)));
+        side.extend(charts.map(|(chart, rank)| chart.rank(rank)));
         page.push(Block::Beside { main, side });
     }
     page

@@ -10,7 +10,7 @@ use crate::{
 };
 
 const COLUMNS: &[Column] = &[
-    rest("CAUSE", 12, 0),
+    rest("CAUSE", 11, 0),
     numbers("ACROSS/s", 9, 0),
     numbers("ACROSS/day", 10, 2),
     numbers("WITHIN/s", 9, 1),
