@@ -21,6 +21,7 @@ mod client_racks;
 mod compaction;
 mod contradictions;
 mod dev;
+mod dev_defaults;
 pub mod dynamic;
 mod failover;
 mod flags;
