@@ -116,6 +116,7 @@ pub const KEYS: &[(&str, Reach)] = &[
 
 /// The settings of [`KEYS`] that nodes before [`Feature::FurtherSettings`] do not know.
 const FURTHER_KEYS: &[&str] = &[
+    "balance.enabled",
     "client.connections-per-ip-overrides",
     "client.connections-per-second-max",
     "client.racks",
