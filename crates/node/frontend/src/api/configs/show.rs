@@ -105,7 +105,7 @@ const FIXED: &[(&str, KafkaKind, &str, &str)] = &[
     (
         "inter.broker.protocol.version",
         KafkaKind::String,
-        "3.9-IV0",
+        "4.3-IV0",
         "Tells tools which requests they can send; brokers do not use it between themselves",
     ),
     ("process.roles", KafkaKind::List, "broker,controller", "Every node has both roles"),
