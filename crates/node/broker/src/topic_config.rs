@@ -24,15 +24,17 @@ pub fn inherited(
     let mut inherited = defaults.clone();
     // A request that would compact a tiered topic is rejected, but the files of nodes can still
     // have such a default.
-    if defaults.cleanup.compact && defaults.with(set).is_tiered {
-        inherited.cleanup.compact = false;
+    if defaults.cleanup.compact {
+        let own = defaults.with(set);
+        // Dead letters often have no key, so compaction would delete them all.
+        inherited.cleanup.compact = !own.is_tiered && !own.takes_letters;
     }
     inherited
 }
 
 #[cfg(test)]
 mod tests {
-    use walrus_config::Config;
+    use walrus_config::{Config, topic::TAKES_LETTERS};
 
     use super::*;
     use crate::{GROUPS_TOPIC, TRANSACTIONS_TOPIC};
@@ -50,5 +52,13 @@ mod tests {
             let set = BTreeMap::from([("remote.storage.enable".into(), is_tiered.into())]);
             assert_eq!(inherited(name, &set, &defaults).cleanup.compact, expected, "{name}");
         }
+    }
+
+    #[test]
+    fn dead_letters_are_not_compacted_by_default() {
+        let mut defaults = TopicConfig::defaults(&Config::default());
+        defaults.cleanup.compact = true;
+        let set = BTreeMap::from([(TAKES_LETTERS.into(), "true".into())]);
+        assert!(!inherited("dlq.workers", &set, &defaults).cleanup.compact);
     }
 }
