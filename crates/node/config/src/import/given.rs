@@ -10,6 +10,11 @@ use walrus_admin_api::{properties::java_values, settings};
 /// Bitnami's image has this prefix before Kafka's settings.
 pub(super) const BITNAMI: &str = "KAFKA_CFG_";
 
+/// An empty value of this setting means that nothing is removed. Its default would delete records.
+const CLEANUP_POLICY: &str = "log.cleanup.policy";
+/// Java takes options from these variables too.
+const JAVA_OPTIONS: [&str; 3] = ["JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS"];
+
 /// One of Kafka's settings. It has no `Debug`, because the value may be a password.
 #[derive(Clone)]
 pub(super) struct Entry {
@@ -20,10 +25,12 @@ pub(super) struct Entry {
 
 #[derive(Default)]
 pub(super) struct Given {
-    /// By Kafka's names. Settings with an empty value count as unset.
+    /// By Kafka's names. Settings with an empty value count as unset, except [`CLEANUP_POLICY`] in a file.
     pub(super) entries: BTreeMap<String, Entry>,
     /// What was given and is not in `entries`, with the reason.
     pub(super) skipped: Vec<(String, String)>,
+    /// Variables that give another value to a setting of `entries`: that setting, and their name.
+    pub(super) conflicts: Vec<(String, String)>,
     /// The name of the container.
     pub(super) host_name: Option<String>,
     /// The data directory of the image.
@@ -55,7 +62,7 @@ pub(super) fn from_properties(text: &str) -> Given {
             let why = "it does not begin with the name of a setting; check the backslashes at \
                        the ends of lines";
             given.skipped.push(("a line".into(), why.into()));
-        } else if value.is_empty() {
+        } else if value.is_empty() && name != CLEANUP_POLICY {
             given.skipped.push((name, "it is empty".into()));
         } else {
             given.entries.insert(name.clone(), Entry { label: name, value });
@@ -90,6 +97,9 @@ pub(super) fn from_variables(env: &BTreeMap<OsString, OsString>) -> Given {
             continue;
         }
         if let Some(first) = given.entries.get(&name) {
+            if first.value != text {
+                given.conflicts.push((name, label.clone()));
+            }
             given.skipped.push((label, format!("{} is set too", first.label)));
         } else {
             given.entries.insert(name, Entry { label, value: text.to_owned() });
@@ -103,6 +113,9 @@ fn kafka_name(variable: &str) -> Option<String> {
     if matches!(variable, "CLUSTER_ID" | "KAFKA_KRAFT_CLUSTER_ID") {
         return Some("cluster.id".into());
     }
+    if JAVA_OPTIONS.contains(&variable) {
+        return Some(variable.to_ascii_lowercase());
+    }
     let name = variable.strip_prefix(BITNAMI).or_else(|| variable.strip_prefix("KAFKA_"))?;
     let dotted = name.to_ascii_lowercase().replace('_', ".");
     Some(dotted.replace("...", "-").replace("..", "_"))
@@ -112,8 +125,9 @@ fn kafka_name(variable: &str) -> Option<String> {
 /// container gets `WALRUS_SERVICE_HOST` and `WALRUS_PORT=tcp://10.0.0.1:9091`.
 pub(crate) fn describes_a_service(name: &str, value: &OsStr) -> bool {
     let is_url = value.to_str().is_some_and(|value| value.contains("://"));
+    let begins_with_digit = |rest: &str| rest.starts_with(|first: char| first.is_ascii_digit());
     name.ends_with("_SERVICE_HOST")
         || name.contains("_SERVICE_PORT")
-        || name.contains("_PORT_")
+        || name.split("_PORT_").skip(1).any(begins_with_digit)
         || (name.ends_with("_PORT") && is_url)
 }

@@ -70,6 +70,8 @@ pub(super) struct Listeners {
     pub(super) clients: Vec<Listener>,
     pub(super) controller: Option<Listener>,
     inter_broker: String,
+    /// The listeners for brokers and controllers that are not PLAINTEXT, even if this node lacks them.
+    pub(super) protected_between_nodes: Vec<(String, Protocol)>,
     /// What the addresses to bind were made from.
     pub(super) origin: String,
     /// What the advertised addresses were made from.
@@ -118,8 +120,14 @@ pub(super) fn read(translation: &mut Translation) -> Listeners {
             translation.reject(&advertised_origin, &why, "give both the same listener names");
         }
     }
-    let mut listeners =
-        Listeners { inter_broker, origin, advertised_origin, ..Listeners::default() };
+    let protected_between_nodes = protected(controllers.iter().chain([&inter_broker]), &protocols);
+    let mut listeners = Listeners {
+        inter_broker,
+        protected_between_nodes,
+        origin,
+        advertised_origin,
+        ..Listeners::default()
+    };
     for (name, bind) in bound {
         let Some(protocol) = protocols.get(&name).copied().or_else(|| Protocol::named(&name))
         else {
@@ -149,6 +157,21 @@ pub(super) fn read(translation: &mut Translation) -> Listeners {
         (protection, !is_client, listener.name != PLAINTEXT, listener.name.clone())
     });
     listeners
+}
+
+fn protected<'a>(
+    names: impl Iterator<Item = &'a String>,
+    protocols: &BTreeMap<String, Protocol>,
+) -> Vec<(String, Protocol)> {
+    let mut found = Vec::new();
+    for name in names {
+        if let Some(protocol) = protocols.get(name).copied().or_else(|| Protocol::named(name))
+            && protocol != Protocol::Plaintext
+        {
+            found.push((name.clone(), protocol));
+        }
+    }
+    found
 }
 
 /// `listeners` and `advertised.listeners`, or their defaults. One of them is returned at least.

@@ -39,6 +39,10 @@ const OF_BROKERS: &[(&[&str], &str)] = &[
     (&["delete.topic.enable"], "topics can always be deleted, unless ACLs forbid it"),
     (&["controlled.shutdown."], "a node always hands over its partitions before it stops"),
     (&["leader.imbalance."], "Walrus balances leaders by its own rules"),
+    (
+        &["log.cleaner.enable"],
+        "compaction always runs, and deletes records of topics whose cleanup.policy has compact",
+    ),
     (&["log.cleaner."], "the section compaction has the settings of compaction"),
     (
         &["log.index.", "log.preallocate", "log.segment.", "log.roll.", "metadata.log."],
@@ -124,8 +128,14 @@ const SECURITY_WORDS: [&str; 14] = [
 ];
 
 /// These protect connections that Walrus does not have.
-const OTHER_CONNECTIONS: &[&str] =
-    &["zookeeper.", "jmx.", "rest.", "confluent.metrics.", "confluent.support."];
+const OTHER_CONNECTIONS: &[&str] = &[
+    "zookeeper.",
+    "jmx.",
+    "rest.",
+    "confluent.metrics.",
+    "confluent.security.event.",
+    "confluent.support.",
+];
 
 fn is_among(name: &str, patterns: &[&str]) -> bool {
     patterns.iter().any(|pattern| {

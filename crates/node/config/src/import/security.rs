@@ -34,8 +34,21 @@ fn reject_all(translation: &mut Translation, listeners: &Listeners) {
             found.push(format!("{} ({} uses {protocol})", listeners.origin, listener.name));
         }
     }
+    if found.is_empty() {
+        for (name, protocol) in &listeners.protected_between_nodes {
+            found.push(format!("the listener {name} between nodes (it uses {})", protocol.name()));
+        }
+    }
+    for (name, label) in &translation.given.conflicts {
+        // The value that has lost may be the one with the protection.
+        if name.contains("listener") || reasons::is_about_security(name) {
+            found.push(format!("{label} (another variable sets {name} too)"));
+        }
+    }
     for (name, entry) in &translation.given.entries {
-        if reasons::is_about_security(name) {
+        let turns_off =
+            ["PLAINTEXT", "none"].iter().any(|off| entry.value.eq_ignore_ascii_case(off));
+        if reasons::is_about_security(name) && !turns_off {
             found.push(entry.label.clone());
         } else if entry.value.contains("java.security.auth.login.config") {
             found.push(format!("{} (it names a JAAS file)", entry.label));
@@ -62,6 +75,11 @@ fn protect(translation: &mut Translation, listeners: &Listeners) -> Vec<Protecti
     {
         let label = format!("{} of the listener {}", controller.protocol.name(), controller.name);
         translation.leave_out(&label, "only security.tls-dir protects the port for other nodes");
+    }
+    if !first.protocol.has_tls() && (has_authorizer || first.protocol.has_sasl()) {
+        let remark = "without TLS, the admin port accepts changes from every user of this machine; \
+                      close it with security.tls-dir (docs/security.md)";
+        translation.remark(origin, remark);
     }
     // The first listener has the most protection.
     if first.protocol == Protocol::Plaintext {

@@ -248,3 +248,32 @@ fn a_node_warns_of_the_variables_of_a_broker_and_does_not_obey_them() {
     assert!(config.warnings[0].contains(named), "{:?}", config.warnings);
     assert_eq!(config.topics.partitions, 1);
 }
+
+#[test]
+fn an_empty_cleanup_policy_stays_empty_and_a_short_login_is_raised() {
+    check(&from_properties("log.cleanup.policy=").unwrap(), "topics.cleanup-policy=");
+    let short = from_properties("connections.max.reauth.ms=10000").unwrap();
+    check(&short, "security.login-max-ms=60000");
+}
+
+#[test]
+fn protection_that_no_client_listener_shows_stops_the_start_too() {
+    for words in [
+        "KAFKA_SECURITY_INTER_BROKER_PROTOCOL=SASL_SSL",
+        "KAFKA_CONTROLLER_LISTENER_NAMES=C \
+         KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=C:SASL_SSL,PLAINTEXT:PLAINTEXT",
+        "KAFKA_LISTENER_NAME_MY_PORT_SSL_CLIENT_AUTH=required",
+        "JAVA_TOOL_OPTIONS=-Djava.security.auth.login.config=/jaas",
+        "KAFKA_CFG_LISTENERS=PLAINTEXT://:9092 KAFKA_LISTENERS=SASL_SSL://:9092",
+    ] {
+        let why = of_variables(words).map(drop).expect_err(words).to_string();
+        assert!(why.contains("security settings are not translated"), "{why}");
+    }
+}
+
+#[test]
+fn a_security_setting_that_protects_nothing_does_not_stop_the_start() {
+    for words in ["KAFKA_SECURITY_PROTOCOL=PLAINTEXT", "KAFKA_SSL_CLIENT_AUTH=none"] {
+        check_note(&of_variables(words).unwrap(), words.split_once('=').unwrap().0);
+    }
+}

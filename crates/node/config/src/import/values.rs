@@ -20,6 +20,9 @@ const SYNONYMS: [(&str, &str, i64); 5] = [
     ("log.roll.ms", "log.roll.hours", 3_600_000),
 ];
 
+/// The least `security.login-max-ms` other than 0.
+const LOGIN_MS_MIN: u64 = 60_000;
+
 /// A setting of the node that has a Kafka name.
 #[derive(Debug, Clone, Copy)]
 struct Target {
@@ -124,6 +127,9 @@ pub(super) fn reconcile(translation: &mut Translation) {
     raise(translation, "client.request-bytes-max", message, "topics.message-bytes-max");
     let request = u64::from(translation.config.client.request_bytes_max);
     raise(translation, "memory.requests-bytes-max", request, "client.request-bytes-max");
+    if translation.config.security.login_max_ms != 0 {
+        raise(translation, "security.login-max-ms", LOGIN_MS_MIN, "what all clients accept");
+    }
 }
 
 /// Such containers mostly serve tests, for which writing a large log at each start is a waste.
