@@ -112,6 +112,13 @@ await_brokers() {
     done
 }
 
+# topic_is_missing NAME: true only if the cluster says so, which walrusctl reports with status 3.
+topic_is_missing() {
+    local status=0
+    walrusctl --quiet topic describe --bootstrap "$servers" -- "$1" >/dev/null 2>&1 || status=$?
+    [ "$status" = 3 ]
+}
+
 fail_unreachable() {
     fail "no broker responds at $servers" "check the address, and the log of the broker's container"
 }
