@@ -51,7 +51,7 @@ impl Assignment {
 pub struct Pin {
     /// The first one is the preferred leader. Their number is the partition's replication factor.
     pub nodes: Vec<NodeId>,
-    /// The nodes from which this reassignment has taken the last partition.
+    /// The nodes from which reassignments have taken the last partition since it was pinned.
     pub emptied: Vec<NodeId>,
 }
 

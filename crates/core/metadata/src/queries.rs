@@ -19,6 +19,7 @@ use crate::{
     node::{Leader, NodeState, ReplicaId},
     partition::Chain,
     segment::{Open, Segment},
+    topic::Topic,
 };
 
 /// What a node still leads and stores.
@@ -131,9 +132,30 @@ impl Metadata {
         pins.flat_map(|pin| &pin.emptied).copied().filter(|node| unused.contains(node)).collect()
     }
 
+    /// Whether a reassignment has work left. A finished one is removed a moment later.
+    pub fn is_reassigning(&self, partition: &Chain) -> bool {
+        self.outstanding(partition).is_some_and(|outstanding| !outstanding.is_done())
+    }
+
+    /// The nodes to which a partition returns if its next reassignment is cancelled. Absent nodes
+    /// count, so that a cancellation does not lower the replication factor.
+    pub fn origin(&self, topic: &Topic, partition: &Chain) -> Vec<NodeId> {
+        if let Some(running) = partition.assignment()
+            && self.is_reassigning(partition)
+        {
+            return running.from.clone();
+        }
+        if let Some(pin) = partition.pin() {
+            return pin.nodes.clone();
+        }
+        let mut nodes = partition.open.replicas.iter().map(|replica| replica.node).collect();
+        self.fill_with_absent(&mut nodes, topic.replicas_target.into());
+        nodes
+    }
+
     /// What remains of a reassignment; `None` if there is none. Looks at the whole chain.
     pub fn outstanding(&self, partition: &Chain) -> Option<Outstanding> {
-        partition.assignment.as_ref()?;
+        let assignment = partition.assignment.as_ref()?;
         let to = self.assigned(partition);
         let mut adding = Vec::new();
         let mut removing = Vec::new();
@@ -149,7 +171,20 @@ impl Metadata {
             list.dedup();
         }
         let Open { replicas, .. } = &partition.open;
-        let is_open_there = **replicas == *to;
+        let mut is_open_there = **replicas == *to;
+        // As in Kafka, nothing waits for a replica that was there before and is down. Others stand in
+        // for it, and the pin brings the partition back when it returns.
+        let is_absent = |node: &NodeId| {
+            assignment.from.contains(node)
+                && self.node(*node).is_some_and(|known| !known.state.serves())
+        };
+        if partition.pin.is_some() && assignment.to.iter().any(is_absent) {
+            adding.retain(|node| !is_absent(node));
+            if adding.is_empty() {
+                removing.clear();
+                is_open_there = true;
+            }
+        }
         let to = to.iter().map(|replica| replica.node).collect();
         Some(Outstanding { to, adding, removing, is_open_there })
     }

@@ -1,6 +1,6 @@
 //! The input for placement: the nodes, from metadata and heartbeats.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_replication::{ReplicaId, Writer};
 use walrus_types::{BrokerEpoch, NodeId, PartitionIndex, StorageId};
@@ -94,6 +94,15 @@ impl Nodes {
     /// All, ordered by id.
     pub fn iter(&self) -> impl Iterator<Item = &Node> {
         self.0.values()
+    }
+
+    /// The same nodes, of which these are [vacated](Node::is_vacated).
+    #[must_use]
+    pub fn with_vacated(mut self, vacated: &BTreeSet<NodeId>) -> Self {
+        for node in self.0.values_mut() {
+            node.is_vacated = vacated.contains(&node.id);
+        }
+        self
     }
 
     /// Adds the load of a placed segment, so that the next one goes elsewhere. `before` are the

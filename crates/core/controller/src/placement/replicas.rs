@@ -165,7 +165,7 @@ impl Draft<'_> {
         (
             self.nodes.cut(node.id, others),
             self.nodes.same_rack(node.id, others),
-            (node.fullness, node.gives_up_leases(), !node.may_take_leases),
+            (node.is_vacated, node.fullness, node.gives_up_leases(), !node.may_take_leases),
             (given.held, node.held.saturating_add(given.held)),
             (given.led, node.leases.saturating_add(given.led)),
             node.traffic,

@@ -375,12 +375,12 @@ fn assigned(all: &str, before: &str, to: &[i32], occasion: Occasion) -> Result<P
 fn a_partition_goes_to_the_nodes_that_it_is_assigned_to_in_their_order() {
     for (all, before, to, expected) in [
         ("1 2 3 4", "1* 2 3", &[3, 2, 4][..], "3* 2 4 write_quorum=2"),
-        ("1 2 3 4", "1* 2 3", &[3, 2, 1], "3 2 1* write_quorum=2"),
+        ("1 2 3 4", "1* 2 3", &[3, 2, 1], "3* 2 1 write_quorum=2"),
         ("1 2 3 4 5 6", "1* 2 3", &[4, 5, 6], "4* 5 6 write_quorum=2"),
         ("1 2 3", "1* 2 3", &[2], "2* write_quorum=1"),
         ("1 2 3", "1*", &[3, 1], "3 1* write_quorum=2"),
         // Who was a replica fills the place of who is not there, before others do.
-        ("1:leases=9 2 3:held=99 4:fenced=1 5", "1* 2 3", &[2, 1, 4], "2 1* 3 write_quorum=2"),
+        ("1:leases=9 2 3:held=99 4:fenced=1 5", "1* 2 3", &[2, 1, 4], "2* 1 3 write_quorum=2"),
         ("1 2 3:held=99 4:draining 5", "1* 2 3", &[1, 2, 4], "1* 2 3 write_quorum=2"),
         // What was a replica and is away for a moment stays.
         ("1 2 3:silent=9 4", "1* 2 3", &[1, 3, 4], "1* 3 4 write_quorum=2"),

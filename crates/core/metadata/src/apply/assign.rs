@@ -99,29 +99,26 @@ impl Metadata {
         }
     }
 
-    /// Records in the pins which nodes they leave without any partition.
+    /// Records which nodes the new pins leave without any partition. All pins get the mark, so that it
+    /// outlasts the deletion of the topic that was moved last.
     fn mark_emptied_nodes(&mut self, pinned: &[&Assign]) {
         let assignments = pinned.iter().filter_map(|pin| pin.assignment.as_ref());
         let mut emptied: BTreeSet<NodeId> = assignments.flat_map(Assignment::leaving).collect();
         for (_, chain) in self.partitions() {
-            if emptied.is_empty() {
-                return;
-            }
             match chain.wanted_nodes() {
                 [] => emptied.retain(|node| chain.open.replicas.iter().all(|m| m.node != *node)),
                 wanted => emptied.retain(|node| !wanted.contains(node)),
             }
-        }
-        for assign in pinned {
-            let left = assign.assignment.iter().flat_map(Assignment::leaving);
-            for node in left.filter(|node| emptied.contains(node)) {
-                let chain = self.partition_mut(assign.partition).expect("it was pinned");
-                if let Some(pin) = &mut chain.pin
-                    && !pin.emptied.contains(&node)
-                {
-                    Arc::make_mut(pin).emptied.push(node);
-                }
+            if emptied.is_empty() {
+                return;
             }
+        }
+        for (id, chain) in self.clone().partitions() {
+            let Some(pin) = chain.pin() else { continue };
+            let mut all = emptied.clone();
+            all.extend(&pin.emptied);
+            let marked = Pin { nodes: pin.nodes.clone(), emptied: all.into_iter().collect() };
+            self.partition_mut(id).expect("the clone has it").pin = Some(Arc::new(marked));
         }
     }
 

@@ -3,12 +3,14 @@
 use proptest::prelude::*;
 use walrus_metadata::{
     AddPartitions, Assign, Assignment, BeginOperation, Chain, Command, ConfigResource, Coverage,
-    Digest, EndOperation, Fence, Metadata, NewTopic, NodeChange, NodeState, Outcome, Placement,
-    Prune, Reason, Register, Roll, SetConfigs, SetReplicas, Work,
+    Digest, EndOperation, Feature, Fence, Metadata, NewTopic, NodeChange, NodeState, Outcome,
+    Placement, Prune, Reason, Register, Roll, SetConfigs, SetReplicas, Work,
 };
 use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, PlanId, TimestampMs, TopicPartition};
 
-use crate::world::{NOW, new_topic, on, register, replica, sealed, set_state, topic, world};
+use crate::world::{
+    NOW, new_topic, on, register, replica, sealed, set_state, topic, upgraded_world, world,
+};
 
 /// A random placement; a broker epoch of 0 stands for the current one.
 fn placement() -> impl Strategy<Value = Placement> {
@@ -147,7 +149,8 @@ fn aimed(step: &Step, state: &Metadata) -> Option<Command> {
             let wish = Assignment { from: to.clone(), to };
             let expected = if *exact { known } else { Some(wish.clone()) };
             let assignment = (!ends).then_some(wish);
-            let command = if pick % 2 == 0 { Command::Assign } else { Command::Pin };
+            let pins = pick % 2 == 1 && state.features().allows(Feature::Pins);
+            let command = if pins { Command::Pin } else { Command::Assign };
             command(vec![Assign { partition, expected, assignment }])
         }
         Step::Register { node, exact, disk, at } => {
@@ -301,8 +304,11 @@ proptest! {
     })]
 
     #[test]
-    fn no_sequence_of_commands_breaks_a_chain(steps in prop::collection::vec(step(), 0..120)) {
-        let mut state = world(3);
+    fn no_sequence_of_commands_breaks_a_chain(
+        steps in prop::collection::vec(step(), 0..120),
+        is_upgraded in any::<bool>(),
+    ) {
+        let mut state = if is_upgraded { upgraded_world(3) } else { world(3) };
         let mut again = state.clone();
         for step in &steps {
             let old = state.clone();

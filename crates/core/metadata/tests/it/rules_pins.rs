@@ -110,6 +110,8 @@ fn a_node_is_emptied_by_the_reassignment_of_its_last_partition_until_one_returns
     assert_eq!(emptied(&state), nodes(&[1]));
     change(&mut state, Command::Pin, 1, &[2, 3]);
     assert_eq!(emptied(&state), nodes(&[1]));
-    change(&mut state, Command::Pin, 1, &[2, 1]);
+    change(&mut state, Command::Pin, 1, &[]);
+    assert_eq!(emptied(&state), nodes(&[1]), "another pin has helped to empty it");
+    move_to(&mut state, 1, &[2, 1]);
     assert_eq!(emptied(&state), []);
 }

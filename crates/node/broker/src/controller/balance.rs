@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use walrus_controller::placement::{Cause, LedSegment, Move, Node, Nodes, rebalance};
+use walrus_controller::placement::{Cause, LedSegment, Move, Nodes, rebalance};
 use walrus_metadata::{Chain, Metadata, Reason, Topic};
 use walrus_replication::{RollReason, UptimeMs};
 use walrus_types::{Epoch, NodeId, TopicPartition};
@@ -76,7 +76,7 @@ impl Balance {
         let moving = self.ordered.iter().map(|(id, ordered)| (*id, ordered.to)).collect();
         self.vacated_at.retain(|_, at| now.since(*at) < VACATED_MS);
         let vacated = self.vacated_at.keys().copied().collect();
-        move || moves(&metadata, &with_vacated(&nodes, &metadata, vacated), &loads, &moving, terms)
+        move || moves(&metadata, &with_vacated(nodes, &metadata, vacated), &loads, &moving, terms)
     }
 
     /// The rolls to request now, by leader.
@@ -123,13 +123,12 @@ fn left_by_hand(chain: &Chain) -> impl Iterator<Item = NodeId> {
 }
 
 /// Marks the brokers that reassignments leave now or have emptied, and those of `vacated`.
-fn with_vacated(nodes: &Nodes, metadata: &Metadata, mut vacated: BTreeSet<NodeId>) -> Nodes {
+fn with_vacated(nodes: Nodes, metadata: &Metadata, mut vacated: BTreeSet<NodeId>) -> Nodes {
     vacated.extend(metadata.emptied_nodes());
     for (_, chain) in metadata.partitions() {
         vacated.extend(left_by_hand(chain));
     }
-    let marked = |node: &Node| Node { is_vacated: vacated.contains(&node.id), ..node.clone() };
-    nodes.iter().map(marked).collect()
+    nodes.with_vacated(&vacated)
 }
 
 /// `moving` has the next leaders of the rolls that were requested.

@@ -120,6 +120,9 @@ impl Draft {
                     dynamic::settable(name, is_for_one_node).map_err(|why| refused(why.into()))?;
                 }
                 let lines = self.configs(operator, &Resource::Node(*node), values)?;
+                if node.is_none() {
+                    self.name_nodes_with_own_values(values);
+                }
                 self.settings = operator.broker.settings.under(&self.after);
                 self.plan.danger = self.plan.danger.max(Danger::Moderate);
                 Ok(lines)
@@ -154,6 +157,21 @@ impl Draft {
             Edit::Quotas { entity, values } => self.quotas(entity, values),
             Edit::User { user, definition } => self.user(operator, user, definition),
             Edit::DeleteUser { user } => self.delete_user(user),
+        }
+    }
+
+    /// A value for the cluster does not reach a node that has its own.
+    fn name_nodes_with_own_values(&mut self, values: &Values) {
+        for key in values.keys().filter_map(|name| dynamic::key_of(name).ok()) {
+            for (id, node) in self.after.nodes() {
+                if let Some(own) = node.configs.get(key) {
+                    self.plan.effects.push(format!(
+                        "{id} keeps its own value {key}={own}; to remove it: walrusctl config unset \
+                         {key} --node {}",
+                        id.0
+                    ));
+                }
+            }
         }
     }
 
@@ -376,7 +394,8 @@ impl Draft {
         }
         let least = self.settings.topics.with(topic.configs()).min_insync_replicas;
         let assigns =
-            replicas::assignments(&operator.broker.nodes(), &topic, to, least).map_err(refusal)?;
+            replicas::assignments(&self.after, operator.broker.nodes(), &topic, to, least)
+                .map_err(refusal)?;
         for chunk in assigns.chunks(CHANGES_PER_COMMAND_MAX) {
             self.propose(Command::Assign(chunk.to_vec()))?;
         }
@@ -388,7 +407,7 @@ impl Draft {
 
     fn unpin(&mut self, name: &str, partitions: &[PartitionIndex]) -> Lines {
         let topic = self.after.topic_named(name).cloned().map_or_else(|| self.topic(name), Ok)?;
-        let releases = replicas::releases(&topic, partitions).map_err(refusal)?;
+        let releases = replicas::releases(&self.after, &topic, partitions).map_err(refusal)?;
         let (releases, lines): (Vec<_>, Vec<_>) = releases.into_iter().unzip();
         for chunk in releases.chunks(CHANGES_PER_COMMAND_MAX) {
             self.propose(Command::Pin(chunk.to_vec()))?;

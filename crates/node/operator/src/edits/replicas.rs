@@ -4,13 +4,14 @@
 use walrus_admin_api::finding::count;
 use walrus_broker::nodes;
 use walrus_controller::placement::{self, LeaderPolicy, Nodes, Occasion, Previous, Request};
-use walrus_metadata::{Assign, Assignment, ReplicaId, Topic};
+use walrus_metadata::{Assign, Assignment, Metadata, ReplicaId, Topic};
 use walrus_replication::RollReason;
 use walrus_types::{NodeId, PartitionIndex, TopicPartition};
 
 /// Each partition keeps its leader, and as many of its replicas as it can.
 pub(super) fn assignments(
-    nodes: &Nodes,
+    metadata: &Metadata,
+    nodes: Nodes,
     topic: &Topic,
     to: i16,
     min_insync: i64,
@@ -21,11 +22,13 @@ pub(super) fn assignments(
         ));
     }
     let target = usize::from(to.unsigned_abs());
+    let nodes = &nodes.with_vacated(&metadata.emptied_nodes());
     let ids = |replicas: &[ReplicaId]| -> Vec<NodeId> {
         replicas.iter().map(|replica| replica.node).collect()
     };
     let each = topic.partitions().iter().map(|(index, chain)| {
         let open = chain.open();
+        let pinned = chain.pin().map_or(&[][..], |pin| &pin.nodes);
         let previous = Previous { replicas: &open.replicas, leader: open.leader.node, short: &[] };
         let request = Request {
             partition: *index,
@@ -35,26 +38,27 @@ pub(super) fn assignments(
             policy: LeaderPolicy::Keep,
             occasion: Occasion::Planned(RollReason::Reshape),
             salt: nodes::salt(topic.id),
-            assigned: chain.pin().map_or(&[], |pin| &pin.nodes),
+            assigned: pinned,
             leader_racks: &[],
         };
         let placed =
             nodes::placement(&placement::place(nodes, &request).map_err(|why| why.to_string())?);
-        let mut to = ids(&placed.replicas);
+        let mut chosen = ids(&placed.replicas);
+        chosen.sort_by_key(|node| *node != placed.leader.node);
+        // A pin keeps its nodes, also those that are down.
+        chosen.retain(|node| !pinned.contains(node));
+        let mut to = [pinned, &chosen].concat();
         if to.len() < target {
             return Err(format!(
                 "only {} can take replicas now, not {target}",
                 count(to.len(), "node")
             ));
         }
-        if chain.pin().is_none() {
-            to.sort_by_key(|node| *node != placed.leader.node);
-        }
         to.truncate(target);
         Ok(Assign {
             partition: TopicPartition { topic: topic.id, partition: *index },
             expected: chain.assignment().map(|known| Assignment::clone(known)),
-            assignment: Some(Assignment { to, from: ids(&open.replicas) }),
+            assignment: Some(Assignment { to, from: metadata.origin(topic, chain) }),
         })
     });
     each.collect()
@@ -62,6 +66,7 @@ pub(super) fn assignments(
 
 /// Releases the pins of these partitions, or of all if none is named. Each has a line for the plan.
 pub(super) fn releases(
+    metadata: &Metadata,
     topic: &Topic,
     named: &[PartitionIndex],
 ) -> Result<Vec<(Assign, String)>, String> {
@@ -76,7 +81,7 @@ pub(super) fn releases(
         }
         let nodes: Vec<String> = pin.nodes.iter().map(NodeId::to_string).collect();
         let mut line = format!("{}/{index}: release the pin to {}", topic.name, nodes.join(","));
-        if chain.assignment().is_some() {
+        if metadata.is_reassigning(chain) {
             line += "; its reassignment ends unfinished";
         }
         if topic.factor_of(chain) != topic.replicas_target {

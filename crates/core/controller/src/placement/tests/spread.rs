@@ -412,11 +412,9 @@ fn a_partition_that_is_assigned_elsewhere_rolls_there_and_is_not_moved_for_balan
         .map(|(partition, replicas)| (partition, replicas.collect::<Vec<_>>()))
         .collect();
     assert_eq!(told, [(1, vec![2, 1]), (2, vec![3, 1])]);
-    assert!(
-        moves
-            .iter()
-            .all(|planned| planned.placed.leader.node == leader && planned.cause == Cause::Reshape)
-    );
+    assert!(moves.iter().all(|planned| planned.cause == Cause::Reshape));
+    let leaders: Vec<NodeId> = moves.iter().map(|planned| planned.placed.leader.node).collect();
+    assert_eq!(leaders, [NodeId(2), leader], "the first node leads if it has the last segment");
 }
 
 #[test]

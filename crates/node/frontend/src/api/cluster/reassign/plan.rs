@@ -79,31 +79,17 @@ fn judge(
     let known = chain.assignment().map(|known| Assignment::clone(known));
     match replicas {
         None => {
-            let assignment = cancel(metadata, topic, chain, known.as_ref())?;
+            let assignment = cancel(metadata, topic, chain)?;
             Ok(Some(Assign { partition: id, expected: known, assignment }))
         }
         Some(replicas) => {
             let to = check_nodes(metadata, replicas)?;
-            let here = || origin(metadata, topic, chain);
-            // A changed reassignment keeps its origin, so that it can still be cancelled.
-            let from = known.as_ref().map_or_else(here, |known| known.from.clone());
-            let assignment = Assignment { to, from };
+            let assignment = Assignment { to, from: metadata.origin(topic, chain) };
             let is_as_it_is = known.as_ref() == Some(&assignment);
             let assignment = Some(assignment);
             Ok((!is_as_it_is).then_some(Assign { partition: id, expected: known, assignment }))
         }
     }
-}
-
-/// Where a partition is before its reassignment. Absent nodes count, so that a cancellation does not
-/// lower the replication factor.
-fn origin(metadata: &Metadata, topic: &Topic, chain: &Chain) -> Vec<NodeId> {
-    if let Some(pin) = chain.pin() {
-        return pin.nodes.clone();
-    }
-    let mut nodes = chain.open().replicas.iter().map(|member| member.node).collect();
-    metadata.fill_with_absent(&mut nodes, topic.replicas_target.into());
-    nodes
 }
 
 /// The assignment after a reassignment was cancelled: back to the original nodes if that is possible;
@@ -112,19 +98,19 @@ fn cancel(
     metadata: &Metadata,
     topic: &Topic,
     chain: &Chain,
-    known: Option<&Assignment>,
 ) -> Result<Option<Assignment>, Refusal> {
-    let Some(Assignment { from, .. }) = known else {
+    if !metadata.is_reassigning(chain) {
         let why = "No partition reassignment is in progress.";
         return Err(Refusal::new(ResponseError::NoReassignmentInProgress, why));
-    };
+    }
+    let from = &metadata.origin(topic, chain);
     let is_member =
         |id: &NodeId| metadata.node(*id).is_some_and(|node| node.state != NodeState::Removed);
     let is_back = chain.sealed().is_empty()
         && chain.open().replicas.iter().map(|member| &member.node).eq(from);
     // Without a pin, the number of nodes would become the replication factor of the whole topic.
-    let fits =
-        chain.pin().is_some() || from.len() == usize::from(topic.replicas_target) && !is_back;
+    let fits = metadata.features().allows(Feature::Pins)
+        || from.len() == usize::from(topic.replicas_target) && !is_back;
     let goes_back = fits && from.iter().all(is_member);
     Ok(goes_back.then(|| Assignment { to: from.clone(), from: from.clone() }))
 }

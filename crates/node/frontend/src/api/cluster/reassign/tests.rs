@@ -227,13 +227,30 @@ fn the_number_of_replicas_changes_in_steps_if_the_request_allows_it() {
 }
 
 #[test]
-fn a_cancellation_while_a_node_is_away_keeps_the_number_of_replicas() {
-    let mut metadata = fake::cluster(3, 1);
+fn a_cancellation_while_a_node_is_away_ends_at_once_and_keeps_the_number_of_replicas() {
+    let mut metadata = fake::cluster(4, 1);
     fake::upgrade(&mut metadata);
-    fake::apply(&mut metadata, &fake::fence(3, 1));
+    for node in [3, 4] {
+        fake::apply(&mut metadata, &fake::fence(node, 1));
+    }
     roll(&mut metadata, 10, &[1, 2]);
-    assert_eq!(assign(&mut metadata, &[(0, Some(&[2, 1, 3]))], false), [0]);
+    assert_eq!(assign(&mut metadata, &[(0, Some(&[4, 1, 3]))], false), [0]);
+    assert_eq!(under_way(&metadata, None), ["0: 4,1,3,2 +4 -2"], "only the new node is waited for");
     assert_eq!(assign(&mut metadata, &[(0, None)], false), [0]);
+    assert_eq!(under_way(&metadata, None), [] as [String; 0]);
+    let none = ResponseError::NoReassignmentInProgress.code();
+    assert_eq!(assign(&mut metadata, &[(0, None)], false), [none]);
     let chain = metadata.partition(fake::partition(0)).unwrap();
     assert_eq!(chain.wanted_nodes(), [1, 2, 3].map(NodeId));
+}
+
+#[test]
+fn a_cancellation_takes_back_a_new_replication_factor_of_the_whole_topic() {
+    let mut metadata = fake::cluster(3, 1);
+    fake::upgrade(&mut metadata);
+    let assignment = Some(Assignment { to: vec![NodeId(1)], from: [1, 2, 3].map(NodeId).to_vec() });
+    let lower = Assign { partition: fake::partition(0), expected: None, assignment };
+    fake::apply(&mut metadata, &Command::Assign(vec![lower]));
+    assert_eq!(assign(&mut metadata, &[(0, None)], false), [0]);
+    assert_eq!(metadata.topics().next().unwrap().replicas_target, 3);
 }
