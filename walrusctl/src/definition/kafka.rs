@@ -133,11 +133,9 @@ async fn add_settings(kafka: &Kafka, definition: &mut Definition) -> Result<(), 
 }
 
 fn add_topic(topic: Topic, configs: Vec<Config>, definition: &mut Definition) {
-    // A partition has more replicas while it is reassigned, so the least number counts.
-    let replicas = topic.partitions.iter().map(|partition| partition.replicas.len()).min();
     let described = TopicDefinition {
         partitions: topic.partitions.len().try_into().ok(),
-        replication_factor: replicas.and_then(|replicas| replicas.try_into().ok()),
+        replication_factor: topic.replication_factor().and_then(|factor| factor.try_into().ok()),
         config: own_configs(&topic.name, configs, definition),
     };
     definition.topics.insert(topic.name, described);

@@ -14,7 +14,7 @@ use crate::tool::{World, done, expect, say, until_said};
 const READING: &str = "\
     topic list, topic describe, why, bundle, config list, config get, quota list, export, diff, \
     impact, cluster status, cluster features, cluster health, node list, node ready, \
-    node may-stop, segment chain, group list, group get, bucket status, bucket check, \
+    node may-stop, segment chain, segment pins, group list, group get, bucket status, bucket check, \
     bucket verify, txn list, txn describe, user list, acl list, acl test, token list, \
     tls revoked, client list, schema list, schema get, schema diff, schema check, link assess, \
     link status, link verify, disk list, gc status, event list, event watch, raft status, \

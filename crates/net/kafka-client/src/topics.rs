@@ -38,6 +38,15 @@ pub struct Topic {
     pub partitions: Vec<Partition>,
 }
 
+impl Topic {
+    /// The length of the shortest list of replicas. Others are longer during a reassignment, or have a
+    /// further replica. `None` without partitions.
+    #[must_use]
+    pub fn replication_factor(&self) -> Option<usize> {
+        self.partitions.iter().map(|partition| partition.replicas.len()).min()
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Partition {
     pub index: i32,

@@ -143,7 +143,7 @@ async fn create(
     if !consent.dry_run
         && let Ok(topic) = kafka.topic(name).await
     {
-        let copies = topic.partitions.first().map_or(0, |partition| partition.replicas.len());
+        let copies = topic.replication_factor().unwrap_or(0);
         let partitions = topic.partitions.len();
         change.detail = Some(format!("partitions {partitions}, replication factor {copies}"));
     }

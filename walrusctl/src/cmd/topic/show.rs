@@ -40,12 +40,11 @@ impl Listed {
         let count = |is: fn(&Partition) -> bool| {
             topic.partitions.iter().filter(|partition| is(partition)).count()
         };
-        let copies = topic.partitions.iter().map(|partition| partition.replicas.len());
         Self {
             topic: topic.name.clone(),
             internal: topic.is_internal,
             partitions: topic.partitions.len(),
-            replication_factor: copies.max().unwrap_or(0),
+            replication_factor: topic.replication_factor().unwrap_or(0),
             leaderless: count(|partition| partition.leader.is_none()),
             under_replicated: count(|partition| partition.in_sync.len() < partition.replicas.len()),
             status,

@@ -172,10 +172,10 @@ pub(super) async fn move_leaders(act: &mut Act<'_>, topic: &str) -> Result<(), E
     let kafka = &act.run.cluster.kafka;
     let before = leaders(&kafka.topic(topic).await?);
     let mut replicas = BTreeMap::new();
-    let partitions = kafka.topic(topic).await?.partitions;
+    let described = kafka.topic(topic).await?;
     // A longer list has further replicas, which must not raise the replication factor.
-    let factor = partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(0);
-    for partition in partitions {
+    let factor = described.replication_factor().unwrap_or(0);
+    for partition in described.partitions {
         let mut nodes = partition.replicas;
         nodes.truncate(factor);
         // The next in-sync replica comes first and becomes the preferred leader.

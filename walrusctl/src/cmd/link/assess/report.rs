@@ -82,7 +82,7 @@ impl TopicSize {
         Self {
             topic: topic.name.clone(),
             partitions: topic.partitions.len(),
-            replicas: topic.partitions.first().map_or(1, |partition| partition.replicas.len()),
+            replicas: topic.replication_factor().unwrap_or(1),
             bytes,
             bytes_per_s: bytes_per_s.unwrap_or(0),
             is_rate_known: bytes_per_s.is_some(),
