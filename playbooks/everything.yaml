@@ -313,6 +313,9 @@ rounds:
     leaders rotate:
       topics:
         orders: {config: {walrus.rollover.leader: rotate}}
+    no balance:
+      cluster:
+        settings: {balance.enabled: false}
     leaders in one zone:
       topics:
         orders: {config: {walrus.leader.racks: b}}
@@ -328,7 +331,6 @@ rounds:
     drain: {drain: leader of orders/2, for: 3s}
     roll: {rollover: 100/s}
     setting: {configure: segments.entries-max, to: 10, for: 4s}
-    no balance: {configure: balance.enabled, to: "false", for: 8s}
     pinned leaders: {move-leaders: orders}
     rolling restart: {rolling-restart: all}
     join: {join: }
