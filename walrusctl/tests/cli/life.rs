@@ -163,7 +163,8 @@ impl Life {
         Ok(())
     }
 
-    /// Drained means that it is needed for no open segment, and is shown to clients for none.
+    /// Drained means that it is needed for no open segment. No other node can take its place, so
+    /// clients see it as a replica that is not in sync.
     fn drain_and_undrain(&self, id: i32) -> Result<()> {
         let number = id.to_string();
         let through = id % 3 + 1;
@@ -173,7 +174,8 @@ impl Life {
         let held = &node["holding"];
         ensure!(held["leads"] == 0 && held["open"] == 0, "{node}");
         for shown in self.partitions(through)? {
-            ensure!(shown.leader != id && !shown.replicas.contains(&id), "still there: {shown:?}");
+            ensure!(shown.leader != id && !shown.isr.contains(&id), "still there: {shown:?}");
+            ensure!(shown.replicas == [1, 2, 3], "{shown:?}");
         }
         self.load.goes_on("while a node is drained")?;
         let back = done(self.through(through), &["node", "undrain", &number, "--yes"])?;
