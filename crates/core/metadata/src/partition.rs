@@ -49,7 +49,7 @@ impl Assignment {
 /// failover, a repair or a drain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pin {
-    /// The first one is the preferred leader. Their number is the partition's replication factor.
+    /// The first one is the preferred leader. The partition has one replica on each of them.
     pub nodes: Vec<NodeId>,
     /// The nodes from which reassignments have taken the last partition since it was pinned.
     pub emptied: Vec<NodeId>,

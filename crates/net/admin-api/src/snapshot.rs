@@ -571,7 +571,7 @@ pub struct PartitionEntry {
     pub leader_serves: bool,
     /// The replicas of the open segment, in order of preference.
     pub members: Vec<NodeId>,
-    /// The nodes to which the partition is pinned. Their number is its replication factor.
+    /// The nodes to which the partition is pinned. It has one replica on each of them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pinned: Vec<NodeId>,
     /// Replicas that must have a batch on disk before it is committed.

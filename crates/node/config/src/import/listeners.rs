@@ -238,7 +238,7 @@ fn on_every_address((name, address): &Endpoint) -> Endpoint {
 }
 
 /// For an advertised address without a host Kafka takes the name of its machine. A node without an
-/// advertised address tells each client the address that it has connected to.
+/// advertised address returns to each client the address that it connected to.
 fn advertised_address(
     translation: &mut Translation,
     advertised: &[Endpoint],

@@ -1,5 +1,5 @@
 //! ApiVersions: the supported APIs and features (KIP-584). Stores the client's software
-//! name (KIP-511), and tells a client that has reached another node than it wants (KIP-1242).
+//! name (KIP-511), and rejects a client that has reached another node than it wants (KIP-1242).
 //!
 //! `walrus_wire::versions` has the table, and the response to unsupported versions of this request,
 //! which always has version 0.
