@@ -34,16 +34,42 @@ const SYSTEM_CAS: [&str; 4] = [
 pub(crate) async fn start(config: &OauthConfig) -> Result<Arc<Provider>> {
     let provider = Arc::new(Provider::new(config.clone()));
     let Some(source) = config.key_set.clone() else { return Ok(provider) };
+    check(config)?;
     let config = config.clone();
     let reader = Reader { source, config, provider: Arc::clone(&provider) };
-    let usable = match &reader.source {
-        KeySetSource::File(_) => reader.read().await.map(drop),
-        KeySetSource::Https { .. } => reader.client().map(drop),
-    };
-    usable.with_context(|| format!("cannot use {} as oauth.key-set", reader.source))?;
     reader.refresh().await;
     tokio::spawn(reader.follow());
     Ok(provider)
+}
+
+/// Checks the files that the settings name, without a request to the provider.
+///
+/// # Errors
+/// A file cannot be used.
+pub(crate) fn check(config: &OauthConfig) -> Result<()> {
+    let Some(source) = &config.key_set else { return Ok(()) };
+    let usable = match source {
+        KeySetSource::File(path) => read_file(path).map(drop),
+        KeySetSource::Https { .. } => client(config).map(drop),
+    };
+    usable.with_context(|| format!("cannot use {source} as oauth.key-set"))
+}
+
+fn read_file(path: &Path) -> Result<KeySet> {
+    Ok(KeySet::read(&settings::read(path)?)?)
+}
+
+/// Each download gets a new client, so that it has the CAs that are on disk now.
+fn client(config: &OauthConfig) -> Result<Client> {
+    let client = Client::builder()
+        .user_agent(concat!("walrusd/", env!("CARGO_PKG_VERSION")))
+        .redirect(Policy::none());
+    #[expect(clippy::disallowed_methods, reason = "certificates are real files")]
+    let of_system = || SYSTEM_CAS.map(Path::new).into_iter().find(|at| at.is_file());
+    let trusted = config.ca.as_deref().or_else(of_system).context(
+        "this machine has no list of trusted CAs; next: install ca-certificates, or set oauth.ca",
+    )?;
+    Ok(client.tls_backend_preconfigured(Connector::trusting(trusted)?.config()).build()?)
 }
 
 struct Reader {
@@ -86,31 +112,16 @@ impl Reader {
     }
 
     async fn read(&self) -> Result<KeySet> {
-        let text = match &self.source {
-            KeySetSource::File(path) => settings::read(path)?,
-            KeySetSource::Https { .. } => {
-                let text = timeout(DOWNLOAD_MAX, self.download()).await.ok();
-                text.with_context(|| format!("no response within {DOWNLOAD_MAX:?}"))??
-            }
-        };
+        if let KeySetSource::File(path) = &self.source {
+            return read_file(path);
+        }
+        let text = timeout(DOWNLOAD_MAX, self.download()).await.ok();
+        let text = text.with_context(|| format!("no response within {DOWNLOAD_MAX:?}"))??;
         Ok(KeySet::read(&text)?)
     }
 
-    /// A new one for each download, so that it has the CAs that are on disk now.
-    fn client(&self) -> Result<Client> {
-        let client = Client::builder()
-            .user_agent(concat!("walrusd/", env!("CARGO_PKG_VERSION")))
-            .redirect(Policy::none());
-        #[expect(clippy::disallowed_methods, reason = "certificates are real files")]
-        let of_system = || SYSTEM_CAS.map(Path::new).into_iter().find(|at| at.is_file());
-        let trusted = self.config.ca.as_deref().or_else(of_system).context(
-            "this machine has no list of trusted CAs; next: install ca-certificates, or set oauth.ca",
-        )?;
-        Ok(client.tls_backend_preconfigured(Connector::trusting(trusted)?.config()).build()?)
-    }
-
     async fn download(&self) -> Result<String> {
-        let response = self.client()?.get(self.source.to_string()).send().await;
+        let response = client(&self.config)?.get(self.source.to_string()).send().await;
         let response = response.map_err(|why| match walrus_tls::failure_in(&why) {
             Some(tls) if tls.is_unknown_ca() => {
                 anyhow!("{}; next: name its CA in oauth.ca", tls.cause())

@@ -21,6 +21,7 @@ pub mod admin;
 mod assembly;
 pub mod banner;
 pub mod bootstrap;
+pub mod config_check;
 mod dev;
 mod exposure;
 pub mod features;

@@ -11,14 +11,22 @@ use std::{
 
 use clap::Parser as _;
 use walrus_admin_api::{printable, printable_lines, settings};
-use walrus_config::{Args, Command, Config, ConfigCommand, import, keys, man_page, print};
-use walrusd::tools::{self, Verdict};
+use walrus_config::{
+    Args, Command, Config, ConfigCommand, ConfigError, import, keys, man_page, print,
+};
+use walrusd::{
+    config_check,
+    tools::{self, Verdict},
+};
 
 /// The exit status of `walrusd storage` when it has found damage.
 const DAMAGED: u8 = 3;
 
 /// The exit status of `walrusd config import` when it prints no settings.
 const NOT_IMPORTED: u8 = 2;
+
+/// The exit status of `walrusd config check` when a node would not start.
+const NOT_ACCEPTED: u8 = 2;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -38,6 +46,9 @@ fn main() -> ExitCode {
                 shown(print(&config, output, &mut io::stdout().lock()))
             })
         }
+        Some(Command::Config { command: ConfigCommand::Check }) => {
+            with_config(&args.flags, |config| check_settings(&config))
+        }
         Some(Command::Config { command: ConfigCommand::Import { file, variables } }) => {
             import_settings(file.as_deref(), variables)
         }
@@ -53,8 +64,26 @@ fn main() -> ExitCode {
         Some(Command::Recover(command)) => with_config(&args.flags, |config| {
             ended(tools::recover::run(&command, &config, &mut io::stdout().lock()))
         }),
-        None => with_config(&args.flags, |config| ended(walrusd::run(config))),
+        None => with_config(&args.flags, |config| match config.check_for_start() {
+            Ok(()) => ended(walrusd::run(config)),
+            Err(error) => refused(&error),
+        }),
     }
+}
+
+fn check_settings(config: &Config) -> ExitCode {
+    for warning in &config.warnings {
+        complain(warning);
+    }
+    let problems = config_check::problems(config);
+    for problem in &problems {
+        complain(&format!("{problem:#}"));
+    }
+    if !problems.is_empty() {
+        return ExitCode::from(NOT_ACCEPTED);
+    }
+    let verdict = "the settings are valid; data directories, addresses and ports were not tried";
+    shown(writeln!(io::stdout(), "{verdict}"))
 }
 
 /// Translates a `server.properties`, the variables of the environment, or both.
@@ -102,11 +131,13 @@ fn with_config(flags: &walrus_config::Flags, then: impl FnOnce(Config) -> ExitCo
     let env: BTreeMap<_, _> = walrus_host::process::vars_os().collect();
     match Config::load(flags, &env) {
         Ok(config) => then(config),
-        Err(error) => {
-            complain(&error.to_string());
-            ExitCode::from(error.exit_code())
-        }
+        Err(error) => refused(&error),
     }
+}
+
+fn refused(error: &ConfigError) -> ExitCode {
+    complain(&error.to_string());
+    ExitCode::from(error.exit_code())
 }
 
 /// The exit status after output. A closed pipe is no error: the reader has seen enough.

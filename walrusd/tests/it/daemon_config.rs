@@ -449,3 +449,48 @@ fn a_variable_that_somebody_else_reads_causes_no_warning() {
         Run { args: &["config", "print"], env: &[("WALRUS_PORT", "1")], file: None }.go();
     assert!(err.contains("WALRUS_PORT is set and has no effect"), "{err}");
 }
+
+#[test]
+fn a_check_accepts_valid_settings_without_a_data_directory_or_a_port() {
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = taken.local_addr().unwrap().port().to_string();
+    let args =
+        &["config", "check", "--port", &port, "--data-dir", "data", "--log-file", "data/log"];
+    let Outcome { status, out, err, .. } = Run { args, env: &[], file: None }.go();
+    assert!(status == 0 && out.contains("the settings are valid"), "{out}{err}");
+}
+
+#[test]
+fn a_check_rejects_what_a_start_rejects() {
+    for (file, cause) in [
+        ("topics: {retension-ms: 1d}", "did you mean topics.retention-ms"),
+        ("client: {port: many}", "client.port"),
+        ("client: {port: 7071}", "the same port"),
+        ("security: {tls-dir: no-certificates}", "no-certificates"),
+        ("oauth: {key-set: no-keys.json, issuer: i, audience: a}", "no-keys.json"),
+        ("log: {file: nowhere/log}", "nowhere/log"),
+        ("node: {rack-required: true, rack: ' '}", "give this node's zone with --rack"),
+    ] {
+        let run = |args| Run { args, env: &[], file: Some(file.as_bytes()) }.go();
+        let check = run(&["config", "check", "--config", "w.yaml"]);
+        assert!(check.status == 2 && check.err.contains(cause), "{file}: {check:?}");
+        let start = run(&["--config", "w.yaml"]);
+        assert!(start.status != 0 && start.err.contains(cause), "{file}: {start:?}");
+    }
+}
+
+#[test]
+fn a_required_rack_may_be_missing_only_for_commands_that_start_no_node() {
+    let env = &[
+        ("WALRUS_NODE_RACK_REQUIRED", "true"),
+        ("WALRUS_NODE_GATE_ADDRESS", "node1:6001"),
+        ("WALRUS_CLUSTER_REPLACE_LOST_DISK", "true"),
+    ];
+    for (rack, status) in [("", 2), ("a", 0)] {
+        let outcome = Run { args: &["config", "check", "--rack", rack], env, file: None }.go();
+        assert_eq!(outcome.status, status, "{outcome:?}");
+    }
+    let items = print(&[], env, None);
+    assert_eq!(one(&items, "node.gate-address"), "\"node1:6001\" env WALRUS_NODE_GATE_ADDRESS");
+    assert!(one(&items, "cluster.replace-lost-disk").starts_with("true env"));
+}

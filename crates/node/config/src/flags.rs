@@ -44,9 +44,10 @@ Examples:
       Write the first record of a new topic
 
 Environment:
-  RUST_LOG, WALRUS_CLIENT_HOST, WALRUS_DATA_DIR, WALRUS_DISABLE_IO_URING, WALRUS_JOIN,
-  WALRUS_LISTENERS, WALRUS_LOGIN, WALRUS_MAX_SEGMENT_BYTES, WALRUS_MAX_SEGMENT_ENTRIES,
-  WALRUS_MONITOR_CHECK_MS, WALRUS_PEERS, WALRUS_PRUNED_KEEP_MS, WALRUS_RETENTION_BYTES,
+  RUST_LOG, WALRUS_CLIENT_HOST, WALRUS_CLUSTER_REPLACE_LOST_DISK, WALRUS_DATA_DIR,
+  WALRUS_DISABLE_IO_URING, WALRUS_JOIN, WALRUS_LISTENERS, WALRUS_LOGIN, WALRUS_MAX_SEGMENT_BYTES,
+  WALRUS_MAX_SEGMENT_ENTRIES, WALRUS_MONITOR_CHECK_MS, WALRUS_NODE_GATE_ADDRESS,
+  WALRUS_NODE_RACK_REQUIRED, WALRUS_PEERS, WALRUS_PRUNED_KEEP_MS, WALRUS_RETENTION_BYTES,
   WALRUS_RETENTION_GENERATIONS, WALRUS_TLS_DIR; an empty variable counts as unset.
   A flag overrides the environment variable, that the file, that the default.
 
@@ -55,6 +56,15 @@ Exit status:
   1    the node could not start, or stopped after a failure, for example of its disk
   2    invalid flags or configuration; no file was changed
   130  killed by a second SIGTERM or SIGINT, without a clean shutdown";
+
+const CHECK_EXAMPLES: &str = "\
+Example:
+  walrusd config check --config /etc/walrus.yaml --tls-dir /etc/walrus/tls
+      Give it the flags and variables of the node, before you restart that
+
+Exit status:
+  0    a node would accept these settings
+  2    it would not; standard error says why";
 
 const IMPORT_EXAMPLES: &str = "\
 Examples:
@@ -86,7 +96,7 @@ pub struct Args {
 /// Commands other than running the broker.
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Show the settings, or translate those of Kafka
+    /// Show or check the settings, or translate those of Kafka
     Config {
         /// What to do.
         #[command(subcommand)]
@@ -124,6 +134,12 @@ pub enum ConfigCommand {
         #[arg(short, long, value_name = "FORM", default_value = "table", ignore_case = true)]
         output: Output,
     },
+    /// Check that a node would accept these flags, environment variables and file
+    ///
+    /// It also reads the certificates and keys that they name. It touches no data directory and no
+    /// port, so it can run beside a node.
+    #[command(after_help = CHECK_EXAMPLES)]
+    Check,
     /// Describe every setting: range, default, flag, variable, when to change it
     Keys,
     /// Translate the settings of a Kafka broker into a file for --config

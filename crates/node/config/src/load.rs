@@ -254,6 +254,23 @@ impl Config {
         if problems.is_empty() { Ok(()) } else { Err(ConfigError::Refused(problems)) }
     }
 
+    /// Checks what only a node that serves needs. Commands such as `walrusd recover` work without
+    /// it.
+    ///
+    /// # Errors
+    /// The rack is required and missing.
+    pub fn check_for_start(&self) -> Result<(), ConfigError> {
+        if !self.node.rack_required || self.node.rack.is_some() {
+            return Ok(());
+        }
+        let key = "node.rack-required";
+        let why = "is set, and node.rack is empty: give this node's zone with --rack (on Kubernetes, \
+                   label its machine with topology.kubernetes.io/zone), or turn node.rack-required off";
+        let source = self.source(key).clone();
+        let problem = Problem { source, key: key.into(), given: None, why: why.into() };
+        Err(ConfigError::Refused(vec![problem]))
+    }
+
     /// The origin of a setting's value.
     pub fn source(&self, key: &str) -> &Source {
         self.sources.get(key).unwrap_or(&Source::Default)

@@ -31,6 +31,10 @@ pub struct NodeConfig {
     pub data_dir: PathBuf,
     /// Kafka's `broker.rack`.
     pub rack: Option<Rack>,
+    /// Whether the node refuses to start without a rack.
+    pub rack_required: bool,
+    /// Leads to the peer port of this node as long as the node is meant to run.
+    pub gate_address: Option<HostPort>,
     /// How long a shutdown waits in all: for leaders to move, then for requests and tasks.
     pub stop_ms: u64,
     /// Whether the admin port serves fault injection.
@@ -43,6 +47,8 @@ impl Default for NodeConfig {
             id: NodeId(1),
             data_dir: PathBuf::from("./walrus-data"),
             rack: None,
+            rack_required: false,
+            gate_address: None,
             // Docker kills a container ten seconds after SIGTERM.
             stop_ms: 7_000,
             test_hooks: false,
@@ -99,7 +105,7 @@ impl Slot for Id<'_> {
 
 impl Section for NodeConfig {
     fn settings(&mut self) -> Vec<Setting<'_>> {
-        let Self { id, data_dir, rack, stop_ms, test_hooks } = self;
+        let Self { id, data_dir, rack, rack_required, gate_address, stop_ms, test_hooks } = self;
         vec![
             Setting::new(
                 "node.id",
@@ -131,6 +137,21 @@ impl Section for NodeConfig {
             )
             .flag("--rack")
             .kafka("broker.rack", KafkaKind::String),
+            Setting::new(
+                "node.rack-required",
+                "Refuse to start if node.rack is empty",
+                "Off. Enable it if a template or a label supplies the rack, so that a missing \
+                 value does not put all replicas of a partition into one zone.",
+                Switch(rack_required),
+            )
+            .env("WALRUS_NODE_RACK_REQUIRED"),
+            Setting::new(
+                "node.gate-address",
+                "An address that leads to this node's peer port, such as its Kubernetes service",
+                "When it no longer does, the stop gate lets the node stop.",
+                maybe(gate_address, "host:peerport, like node1:6001"),
+            )
+            .env("WALRUS_NODE_GATE_ADDRESS"),
             Setting::new(
                 "node.stop-ms",
                 "How long a shutdown waits for partition leaders to move and for running requests \
@@ -168,6 +189,8 @@ pub struct ClusterConfig {
     pub new: bool,
     /// The id of a cluster that this node creates; `None`: a random one.
     pub id: Option<ClusterId>,
+    /// Whether a node without data asks the cluster to remove the node that had its id.
+    pub replace_lost_disk: bool,
 }
 
 impl ClusterConfig {
@@ -193,7 +216,7 @@ impl ClusterConfig {
 
     /// Settings that contradict each other, and lists of peers that do not name each node once.
     fn contradictions(&self) -> Vec<Conflict> {
-        let Self { join, peers, await_bootstrap, await_restore: _, new: _, id: _ } = self;
+        let Self { join, peers, await_bootstrap, .. } = self;
         let mut found = Vec::new();
         if *await_bootstrap && self.names_others() {
             found.push(Conflict {
@@ -252,7 +275,7 @@ impl Slot for NewClusterId<'_> {
 
 impl Section for ClusterConfig {
     fn settings(&mut self) -> Vec<Setting<'_>> {
-        let Self { join, peers, await_bootstrap, await_restore, new, id } = self;
+        let Self { join, peers, await_bootstrap, await_restore, new, id, replace_lost_disk } = self;
         let allowed = "host:peerport, like node1:6001";
         vec![
             Setting::new(
@@ -306,6 +329,16 @@ impl Section for ClusterConfig {
                  clusters apart by their ids, so two clusters must not share one.",
                 NewClusterId(id),
             ),
+            Setting::new(
+                "cluster.replace-lost-disk",
+                "A node without data whose id the cluster knows takes the place of the old node, if \
+                 that is down and no record depends on it",
+                "Off, because an empty directory may be a disk that is not mounted, and the old \
+                 data cannot return afterwards. Enable it where machines are replaced together \
+                 with their disks, as on Kubernetes.",
+                Switch(replace_lost_disk),
+            )
+            .env("WALRUS_CLUSTER_REPLACE_LOST_DISK"),
         ]
     }
 
