@@ -115,7 +115,7 @@ fn all_refused(planned: &mut [&mut PlannedAssignment], refusal: &Refusal) {
 
 fn altered(planned: Vec<PlannedAssignment>) -> AlterPartitionReassignmentsResponse {
     let mut topics: Vec<ReassignableTopicResponse> = Vec::new();
-    for PlannedAssignment { topic, index, outcome } in planned {
+    for PlannedAssignment { topic, index, outcome, .. } in planned {
         let answer = ReassignablePartitionResponse::default().with_partition_index(index);
         let answer = match outcome {
             Ok(_) => answer.with_error_message(None),

@@ -21,6 +21,7 @@ use crate::codes::Refusal;
 pub(super) struct PlannedAssignment {
     pub(super) topic: TopicName,
     pub(super) index: i32,
+    is_cancellation: bool,
     /// The change; `None` if the partition already has this assignment.
     pub(super) outcome: Result<Option<Assign>, Refusal>,
 }
@@ -49,7 +50,12 @@ pub(super) fn plan(
             } else {
                 judge(metadata, known.map(|known| &**known), index, partition.replicas.as_deref())
             };
-            planned.push(PlannedAssignment { topic: topic.name.clone(), index, outcome });
+            planned.push(PlannedAssignment {
+                topic: topic.name.clone(),
+                index,
+                is_cancellation: partition.replicas.is_none(),
+                outcome,
+            });
         }
         if let Some(known) = known {
             if !may_change_factor {
@@ -157,15 +163,14 @@ impl PlannedAssignment {
     }
 }
 
-/// Rejects partitions whose replication factor would change.
+/// Rejects partitions whose replication factor would change, unless a cancellation takes it back.
 fn refuse_other_factors(topic: &Topic, planned: &mut [PlannedAssignment]) {
     for change in planned {
         let Some(chain) = topic.partition(PartitionIndex(change.index)) else { continue };
         let present = usize::from(topic.factor_of(chain));
-        let restored = chain.assignment().map(|known| known.from.len());
         if let Some(given) = change.factor()
             && given != present
-            && Some(given) != restored
+            && !change.is_cancellation
         {
             let why = format!(
                 "The replication factor is changed from {present} to {given}, which the request \

@@ -222,6 +222,7 @@ fn the_number_of_replicas_changes_in_steps_if_the_request_allows_it() {
     assert_eq!(factor(&metadata), 3);
     assert_eq!(assign(&mut metadata, &[(1, Some(four))], true), [0]);
     assert_eq!(factor(&metadata), 4);
+    assert_eq!(assign(&mut metadata, &[(0, Some(&[2, 3, 4]))], false), [refused]);
     assert_eq!(assign(&mut metadata, &[(0, None), (1, None)], false), [0, 0]);
     assert_eq!(factor(&metadata), 3, "a cancellation takes it back");
 }
