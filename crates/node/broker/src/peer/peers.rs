@@ -257,6 +257,16 @@ impl Peers {
         }
     }
 
+    /// Whether a new connection to `address` arrives at this very process.
+    pub async fn leads_here(&self, address: std::net::SocketAddr) -> bool {
+        let me = self.me();
+        // The end of a connection for heartbeats would look like the end of this process.
+        let opened = self.open(me, &address.ip().to_string(), address.port(), Lane::Copy).await;
+        opened.is_ok_and(|opened| {
+            (opened.peer.storage, opened.peer.broker_epoch) == (me.storage, me.broker_epoch)
+        })
+    }
+
     /// Tries a new connection to a broker, with the certificates in use or with `other` ones.
     ///
     /// # Errors
