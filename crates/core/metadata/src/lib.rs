@@ -42,6 +42,7 @@ mod reply;
 pub mod schemas;
 mod segment;
 mod snapshot;
+mod stop_lock;
 mod topic;
 
 pub use bucket::{
@@ -78,14 +79,16 @@ pub use reply::{
 };
 pub use segment::{Coverage, Digest, Loss, Open, Reason, Sealed, SealedAt, Segment, SegmentKey};
 pub use snapshot::SnapshotError;
+pub use stop_lock::{STOP_LOCK_CONFIG, stop_lock_config};
 pub use topic::{Topic, Undeleted};
 pub use walrus_security as security;
 
 /// Configs of the cluster and its nodes that only Walrus changes.
-pub const OWN_CONFIGS: [&str; 5] = [
+pub const OWN_CONFIGS: [&str; 6] = [
     features::CONFIG,
     LISTENERS_CONFIG,
     SETTINGS_CONFIG,
+    STOP_LOCK_CONFIG,
     node::LEADERS_DRAINED,
     node::CHOSEN_VOTER,
 ];
