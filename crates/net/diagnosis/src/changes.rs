@@ -17,6 +17,8 @@ use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, PartitionIndex, Timestamp
 
 /// The setting that holds the cluster's feature level.
 const FEATURES: &str = "walrus.version";
+/// The config of a node that is its stop lock.
+const STOP_LOCK: &str = "walrus.stop.lock";
 
 /// The most settings that one event lists. Further ones are only counted.
 const SETTINGS_MAX: usize = 4;
@@ -192,6 +194,8 @@ pub fn value(key: &str, old: Option<&str>, new: Option<&str>) -> String {
         (old, Some(new)) if key == FEATURES => {
             format!("the cluster's feature level was raised from {} to {new}", old.unwrap_or("1"))
         }
+        (_, Some(_)) if key == STOP_LOCK => "the node has taken the stop lock".to_owned(),
+        (_, None) if key == STOP_LOCK => "the node has given the stop lock back".to_owned(),
         (None, Some("")) => format!("{key} added"),
         (None | Some(""), Some(new)) => format!("{key} set to {new}"),
         (Some(old), Some(new)) => format!("{key} changed from {old} to {new}"),

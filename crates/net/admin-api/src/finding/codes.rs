@@ -365,6 +365,13 @@ codes! {
                 last minutes. What other programs write counts only when less than a tenth is \
                 free",
             remedy "give the disk more space, or shorten a retention";
+        StopWaits = "stop_waits", "warning",
+            means "the node should stop, and [waits at the gate](restart.md#a-node-that-waits) \
+                because the cluster needs it",
+            remedy "fix what the message names; `walrusctl node release` lets it stop anyway";
+        StopLocked = "stop_locked", "note",
+            means "the node has [the stop lock](restart.md#the-stop-lock), so no other node may stop",
+            remedy "wait until it is back; if it will not stop after all: `walrusctl node unlock`";
         HistoryFailing = "history_failing", "note",
             means "the node cannot write its [history](history.md#the-history)",
             remedy "check the directory `history` in its data directory";

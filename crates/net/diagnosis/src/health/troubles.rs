@@ -102,6 +102,19 @@ pub fn no_history(node: NodeId, why: &str) -> Finding {
         .next("check the folder history in its data directory")
 }
 
+/// A node whose stop hook waits at the gate.
+pub fn stop_waits(node: NodeId, why: &str) -> Finding {
+    warning(FindingCode::StopWaits, node, format!("{node} waits before it stops: {why}")).next(
+        format!("fix that, and it continues; to stop it anyway: walrusctl node release {}", node.0),
+    )
+}
+
+/// A node that was allowed to stop, and still runs.
+pub fn stop_locked(node: NodeId) -> Finding {
+    note(FindingCode::StopLocked, node, format!("{node} has the stop lock and is about to stop"))
+        .next(format!("if it will not stop after all: walrusctl node unlock {}", node.0))
+}
+
 /// A transaction that holds `read_committed` consumers back, if it has done so for long enough.
 pub fn holding(hold: &Hold) -> Option<Finding> {
     if hold.for_ms < HOLD_MS_MIN {

@@ -12,7 +12,7 @@ use walrus_admin_api::{
 use walrus_broker::INTERNAL_TOPICS;
 use walrus_frontend::client_metrics::subscriptions;
 use walrus_metadata::{
-    OWN_CONFIGS,
+    OWN_CONFIGS, STOP_LOCK_CONFIG,
     journal::{Change, Entry, Journal, REPLICATION_FACTOR, Subject, Value},
 };
 
@@ -106,6 +106,7 @@ fn is_replication_factor(entry: &Entry) -> bool {
 fn is_change_of_operator(entry: &Entry) -> bool {
     let (name, is_note) = match &entry.change {
         Change::Node { .. } => return false,
+        Change::Value(value) if value.key == STOP_LOCK_CONFIG => return false,
         Change::Topic { name, .. } => (name, false),
         Change::Value(value) => (&value.name, value.of == Subject::Command),
     };
