@@ -22,6 +22,7 @@ spec:
     - ports:
         - port: client
         - port: admin
+        - port: registry
 ---
 # Machines are emptied one at a time: each partition keeps its quorum.
 apiVersion: policy/v1
@@ -33,22 +34,12 @@ metadata:
     app.kubernetes.io/instance: walrus
 spec:
   maxUnavailable: 1
+  # A pod that does not start must not keep its machine from being emptied.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: walrus
       app.kubernetes.io/instance: walrus
----
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: walrus
-  labels:
-    app.kubernetes.io/name: walrus
-    app.kubernetes.io/instance: walrus
-data:
-  walrusd.yaml: |
-    node:
-      stop-ms: 30s
 ---
 # Where clients begin: any node gives them the addresses of all.
 apiVersion: v1
@@ -99,6 +90,60 @@ spec:
       port: 7071
       targetPort: admin
 ---
+# An address that outlasts the pod, so that no DNS cache is ever stale. A node that this service no
+# longer leads to is not meant to run, and its stop gate opens.
+apiVersion: v1
+kind: Service
+metadata:
+  name: walrus-0
+  labels:
+    app.kubernetes.io/name: walrus
+    app.kubernetes.io/instance: walrus
+spec:
+  # A pod that waits at the gate counts as not ready, and still serves.
+  publishNotReadyAddresses: true
+  selector:
+    statefulset.kubernetes.io/pod-name: walrus-0
+  ports:
+    - {name: client, port: 9091, targetPort: client}
+    - {name: peer, port: 6001, targetPort: peer}
+---
+# An address that outlasts the pod, so that no DNS cache is ever stale. A node that this service no
+# longer leads to is not meant to run, and its stop gate opens.
+apiVersion: v1
+kind: Service
+metadata:
+  name: walrus-1
+  labels:
+    app.kubernetes.io/name: walrus
+    app.kubernetes.io/instance: walrus
+spec:
+  # A pod that waits at the gate counts as not ready, and still serves.
+  publishNotReadyAddresses: true
+  selector:
+    statefulset.kubernetes.io/pod-name: walrus-1
+  ports:
+    - {name: client, port: 9091, targetPort: client}
+    - {name: peer, port: 6001, targetPort: peer}
+---
+# An address that outlasts the pod, so that no DNS cache is ever stale. A node that this service no
+# longer leads to is not meant to run, and its stop gate opens.
+apiVersion: v1
+kind: Service
+metadata:
+  name: walrus-2
+  labels:
+    app.kubernetes.io/name: walrus
+    app.kubernetes.io/instance: walrus
+spec:
+  # A pod that waits at the gate counts as not ready, and still serves.
+  publishNotReadyAddresses: true
+  selector:
+    statefulset.kubernetes.io/pod-name: walrus-2
+  ports:
+    - {name: client, port: 9091, targetPort: client}
+    - {name: peer, port: 6001, targetPort: peer}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -106,6 +151,10 @@ metadata:
   labels:
     app.kubernetes.io/name: walrus
     app.kubernetes.io/instance: walrus
+  # The next upgrade compares its values with these.
+  annotations:
+    walrus/nodes: "3"
+    walrus/storage-size: "20Gi"
 spec:
   replicas: 3
   serviceName: walrus-nodes
@@ -125,20 +174,31 @@ spec:
         app.kubernetes.io/name: walrus
         app.kubernetes.io/instance: walrus
       annotations:
-        walrus/settings: 5610911773cf9da5a6796c9eec07f5ba40b33ffa3d39aec856f4efeba914dd33
+        walrus/config: |
+          node:
+            stop-ms: 30s
+        kubectl.kubernetes.io/default-container: walrusd
     spec:
-      terminationGracePeriodSeconds: 86460
       automountServiceAccountToken: false
       # They would be variables that begin with WALRUS_, as walrusd's own do.
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
         seccompProfile:
           type: RuntimeDefault
+      terminationGracePeriodSeconds: 86460
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: walrus
+              app.kubernetes.io/instance: walrus
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -149,17 +209,57 @@ spec:
                   matchLabels:
                     app.kubernetes.io/name: walrus
                     app.kubernetes.io/instance: walrus
+      initContainers:
+        - name: service
+          image: "distributed-walrus-node:0.4.0"
+          imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          command:
+            - sh
+            - -c
+            - |
+              # shellcheck shell=sh
+              # A pod that `kubectl scale` has added lacks its service, so clients could not reach the new node.
+              # A node that has data starts in any case, also while DNS fails.
+              ls -d /var/lib/walrus/node_* >/dev/null 2>&1 && exit
+              trap 'exit 1' TERM
+              until getent hosts "$POD_NAME.$POD_NAMESPACE.svc"; do
+                  echo "the service $POD_NAME is not in DNS; if kubectl scale added this pod, set replicas with helm upgrade"
+                  sleep 5
+              done
+          env:
+            - name: POD_NAME
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+            limits:
+              memory: 2Gi
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/walrus}
       containers:
         - name: walrusd
           image: "distributed-walrus-node:0.4.0"
           imagePullPolicy: IfNotPresent
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
           args:
             - --config=/etc/walrus/walrusd.yaml
             - --data-dir=/var/lib/walrus
             - --node-id=$(POD_INDEX)
             - --rack=$(POD_ZONE)
             - --client-host=0.0.0.0
-            - --client-advertise=$(POD_NAME).walrus-nodes.$(POD_NAMESPACE).svc:9091
+            - --client-advertise=$(POD_NAME).$(POD_NAMESPACE).svc:9091
             - --raft-host=0.0.0.0
             - --raft-advertise-host=$(POD_NAME).walrus-nodes.$(POD_NAMESPACE).svc
             - --admin-host=0.0.0.0
@@ -167,31 +267,23 @@ spec:
             - --peers=walrus-0.walrus-nodes:6001,walrus-1.walrus-nodes:6001,walrus-2.walrus-nodes:6001
           env:
             - name: POD_NAME
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.name
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.namespace
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: POD_INDEX
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
-            # Set since Kubernetes 1.35; empty before, which is no rack.
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+            # Kubernetes copies this label from the machine since 1.35.
             - name: POD_ZONE
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            - name: WALRUS_NODE_GATE_ADDRESS
+              value: $(POD_NAME).$(POD_NAMESPACE).svc:6001
+            - name: WALRUS_CLUSTER_REPLACE_LOST_DISK
+              value: "true"
           ports:
-            - name: client
-              containerPort: 9091
-            - name: peer
-              containerPort: 6001
-            - name: admin
-              containerPort: 7071
-            - name: registry
-              containerPort: 8081
+            - {name: client, containerPort: 9091}
+            - {name: peer, containerPort: 6001}
+            - {name: admin, containerPort: 7071}
+            - {name: registry, containerPort: 8081}
           # As `walrusctl node ready`: a node that starts, drains or failed gets no new clients.
           readinessProbe:
             httpGet:
@@ -219,21 +311,14 @@ spec:
             requests:
               cpu: 500m
               memory: 1Gi
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
-            - name: data
-              mountPath: /var/lib/walrus
-            - name: settings
-              mountPath: /etc/walrus
-              readOnly: true
+            - {name: data, mountPath: /var/lib/walrus}
+            - {name: settings, mountPath: /etc/walrus, readOnly: true}
       volumes:
         - name: settings
-          configMap:
-            name: walrus
+          downwardAPI:
+            items:
+              - {path: walrusd.yaml, fieldRef: {fieldPath: "metadata.annotations['walrus/config']"}}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -36,13 +36,11 @@ impl Manifest {
         let text = fs::read_to_string(MANIFEST)?;
         let all: Vec<Value> =
             text.split("\n---\n").map(serde_yaml::from_str).collect::<Result<_, _>>()?;
-        let of_kind = |kind: &str| {
-            let found = all.iter().find(|manifest| manifest["kind"].as_str() == Some(kind));
-            found.cloned().with_context(|| format!("the manifest has no {kind}"))
-        };
-        let settings = of_kind("ConfigMap")?["data"]["walrusd.yaml"].clone();
+        let set = all.into_iter().find(|manifest| manifest["kind"] == "StatefulSet");
+        let set = set.context("the manifest has no StatefulSet")?;
+        let settings = &set["spec"]["template"]["metadata"]["annotations"]["walrus/config"];
         let settings = settings.as_str().context("settings")?.to_owned();
-        Ok(Self { set: of_kind("StatefulSet")?, settings })
+        Ok(Self { set, settings })
     }
 
     fn pod(&self) -> &Value {
@@ -59,30 +57,31 @@ impl Manifest {
         mount["mountPath"].as_str()
     }
 
-    /// The arguments of one pod, with its variables in their places.
-    fn arguments(&self, index: usize) -> Result<Vec<String>> {
-        let container = self.container();
-        let arguments = container["args"].as_sequence().context("arguments")?;
-        let mut arguments: Vec<String> =
-            arguments.iter().filter_map(|argument| argument.as_str().map(str::to_owned)).collect();
-        for variable in container["env"].as_sequence().context("variables")? {
+    /// The variables of one pod.
+    fn variables(&self, index: usize) -> Result<Vec<(&str, String)>> {
+        let mut variables = Vec::new();
+        for variable in self.container()["env"].as_sequence().context("variables")? {
             let name = variable["name"].as_str().context("a name")?;
-            let field = variable["valueFrom"]["fieldRef"]["fieldPath"].as_str();
-            let value = match field.context("a field")? {
-                "metadata.name" => format!("walrus-{index}"),
-                "metadata.namespace" => "default".to_owned(),
-                "metadata.labels['apps.kubernetes.io/pod-index']" => index.to_string(),
-                "metadata.labels['topology.kubernetes.io/zone']" => String::new(),
-                other => {
+            let value = match variable["valueFrom"]["fieldRef"]["fieldPath"].as_str() {
+                None => expand(&variable["value"], &variables)?,
+                Some("metadata.name") => format!("walrus-{index}"),
+                Some("metadata.namespace") => "default".to_owned(),
+                Some("metadata.labels['apps.kubernetes.io/pod-index']") => index.to_string(),
+                Some("metadata.labels['topology.kubernetes.io/zone']") => String::new(),
+                Some(other) => {
                     anyhow::bail!("{name} is taken from {other}, which this test does not know")
                 }
             };
-            for argument in &mut arguments {
-                *argument = argument.replace(&format!("$({name})"), &value);
-            }
+            variables.push((name, value));
         }
-        ensure!(arguments.iter().all(|argument| !argument.contains("$(")), "{arguments:?}");
-        Ok(arguments)
+        Ok(variables)
+    }
+
+    /// The arguments of one pod, with its variables in their places.
+    fn arguments(&self, index: usize) -> Result<Vec<String>> {
+        let variables = self.variables(index)?;
+        let arguments = self.container()["args"].as_sequence().context("arguments")?;
+        arguments.iter().map(|argument| expand(argument, &variables)).collect()
     }
 
     /// The path and port of the readiness probe.
@@ -93,6 +92,16 @@ impl Manifest {
         let port = port["containerPort"].as_u64().context("a number")?;
         Ok((probe["path"].as_str().context("a path")?, u16::try_from(port)?))
     }
+}
+
+/// The text with the value of each `$(NAME)`.
+fn expand(text: &Value, variables: &[(&str, String)]) -> Result<String> {
+    let mut text = text.as_str().context("a text")?.to_owned();
+    for (name, value) in variables {
+        text = text.replace(&format!("$({name})"), value);
+    }
+    ensure!(!text.contains("$("), "{text} has an unknown variable");
+    Ok(text)
 }
 
 /// A running pod.
@@ -112,6 +121,7 @@ impl<'a> Pod<'a> {
         let out = File::create(&log)?;
         let mut command = host.command("unshare");
         command.env_clear().env("PATH", "/usr/bin:/bin:/usr/sbin:/sbin");
+        command.envs(manifest.variables(index)?);
         command.args(["--mount", "--", "sh", "-c", MOUNT, "sh"]).arg(folder.join("etc")).arg(data);
         command.arg(program("walrusd")?).args(manifest.arguments(index)?);
         command.stdin(Stdio::null()).stdout(out.try_clone()?).stderr(out);
@@ -170,13 +180,13 @@ fn the_pods_of_the_manifest_found_a_cluster_and_a_further_one_joins_it() -> Resu
         ensure!(manifest.mount_path("settings") == Some("/etc/walrus"));
         let folder = folder()?;
         let lab = Lab::raise(&["walrus-0", "walrus-1", "walrus-2", "walrus-3"])?;
-        // What the headless service does.
+        // What the headless service and the service of each pod do.
         let service = manifest.set["spec"]["serviceName"].as_str().context("a service")?;
         let mut names = File::options().append(true).open("/etc/hosts")?;
         for host in lab.hosts() {
             let name = format!("{}.{service}", host.name());
             let ip = host.ip();
-            writeln!(names, "{ip} {name} {name}.default.svc")?;
+            writeln!(names, "{ip} {name} {name}.default.svc {}.default.svc", host.name())?;
         }
         let etc = folder.path().join("etc");
         fs::create_dir_all(etc.join("walrus"))?;
@@ -193,7 +203,7 @@ fn the_pods_of_the_manifest_found_a_cluster_and_a_further_one_joins_it() -> Resu
         let health = ["--endpoint", "walrus-2.walrus-nodes:7071", "cluster", "health", "--wait"];
         process::run(command("walrusctl")?.args(health))?.text()?;
         let expected: Vec<String> =
-            (0..4).map(|node| format!("walrus-{node}.walrus-nodes.default.svc:9091")).collect();
+            (0..4).map(|node| format!("walrus-{node}.default.svc:9091")).collect();
         let found: Vec<String> =
             brokers(lab.hosts()[1].addresses().client)?.into_values().collect();
         ensure!(found == expected, "{found:?}");

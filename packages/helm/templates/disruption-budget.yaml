@@ -6,5 +6,7 @@ metadata:
   labels: {{- include "walrus.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1
+  # A pod that does not start must not keep its machine from being emptied.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {{- include "walrus.labels" . | nindent 6 }}

@@ -15,6 +15,7 @@ spec:
     - ports:
         - port: client
         - port: admin
+        - port: registry
         {{- if .Values.outside.host }}
         - port: outside
         {{- end }}

@@ -1,24 +1,47 @@
 {{- $name := include "walrus.name" . }}
-{{- $first := int .Values.outside.firstPort }}
-{{- if .Values.outside.host }}
-{{- if or (mod $first 10) (gt (int .Values.replicas) 10) }}
-{{- fail "outside: firstPort must end in 0, and there can be ten replicas" }}
+{{- $outside := .Values.outside }}
+{{- $type := $outside.type | default "NodePort" }}
+{{- $isBalanced := eq $type "LoadBalancer" }}
+{{- if $outside.host }}
+{{- /* The services stay with `replicas: 0`, because a new load balancer would have a new address. */}}
+{{- $targets := until (include "walrus.nodes" . | int) | toStrings }}
+{{- if or $isBalanced $outside.bootstrapPort }}
+{{- $targets = append $targets "bootstrap" }}
 {{- end }}
-{{- range $index := until (int .Values.replicas) }}
+{{- range $target := $targets }}
+{{- $isBootstrap := eq $target "bootstrap" }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ $name }}-outside-{{ $index }}
+  name: {{ $name }}-outside-{{ $target }}
   labels: {{- include "walrus.labels" $ | nindent 4 }}
+  {{- with $outside.annotations }}
+  annotations:
+    {{- range $key, $value := . }}
+    {{ $key }}: {{ toString $value | replace "{node}" $target | quote }}
+    {{- end }}
+  {{- end }}
 spec:
-  type: NodePort
+  type: {{ $type }}
+  {{- if $isBootstrap }}
+  selector: {{- include "walrus.labels" $ | nindent 4 }}
+  {{- else }}
+  publishNotReadyAddresses: true
   selector:
-    statefulset.kubernetes.io/pod-name: {{ $name }}-{{ $index }}
+    statefulset.kubernetes.io/pod-name: {{ $name }}-{{ $target }}
+  {{- end }}
+  {{- if and $isBalanced $outside.sourceRanges }}
+  loadBalancerSourceRanges: {{- toYaml $outside.sourceRanges | nindent 4 }}
+  {{- end }}
   ports:
     - name: outside
-      port: 19091
       targetPort: outside
-      nodePort: {{ add $first $index }}
+      {{- if $isBalanced }}
+      port: {{ $outside.port | default 9094 }}
+      {{- else }}
+      port: 19091
+      nodePort: {{ $isBootstrap | ternary $outside.bootstrapPort (add $outside.firstPort $target) }}
+      {{- end }}
 {{- end }}
 {{- end }}

@@ -39,3 +39,21 @@ spec:
     - name: admin
       port: 7071
       targetPort: admin
+{{- range $index := until (int .Values.replicas) }}
+---
+# An address that outlasts the pod, so that no DNS cache is ever stale. A node that this service no
+# longer leads to is not meant to run, and its stop gate opens.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-{{ $index }}
+  labels: {{- include "walrus.labels" $ | nindent 4 }}
+spec:
+  # A pod that waits at the gate counts as not ready, and still serves.
+  publishNotReadyAddresses: true
+  selector:
+    statefulset.kubernetes.io/pod-name: {{ $name }}-{{ $index }}
+  ports:
+    - {name: client, port: 9091, targetPort: client}
+    - {name: peer, port: 6001, targetPort: peer}
+{{- end }}

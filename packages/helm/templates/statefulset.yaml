@@ -1,13 +1,15 @@
 {{- $name := include "walrus.name" . }}
-{{- $host := printf "$(POD_NAME).%s-nodes.$(POD_NAMESPACE).svc" $name }}
 {{- $tls := include "walrus.tls" . }}
-{{- /* With --reuse-values, a release of an older chart lacks the value. */}}
 {{- $gate := ternary .Values.stopGateSeconds 86400 (hasKey .Values "stopGateSeconds") | int }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "walrus.labels" . | nindent 4 }}
+  # The next upgrade compares its values with these.
+  annotations:
+    walrus/nodes: {{ include "walrus.nodes" . | quote }}
+    walrus/storage-size: {{ .Values.storage.size | quote }}
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
@@ -25,39 +27,20 @@ spec:
         {{- with .Values.podLabels }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      annotations:
-        walrus/settings: {{ toYaml .Values.settings | sha256sum }}
+      annotations: {{- include "walrus.settings" . | nindent 8 }}
+        kubectl.kubernetes.io/default-container: walrusd
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
+      {{- include "walrus.pod" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ add .Values.terminationGracePeriodSeconds $gate }}
-      {{- with .Values.serviceAccountName }}
-      serviceAccountName: {{ . }}
-      {{- end }}
-      automountServiceAccountToken: false
-      # They would be variables that begin with WALRUS_, as walrusd's own do.
-      enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ eq (.Values.zones | default "soft") "hard" | ternary "DoNotSchedule" "ScheduleAnyway" }}
+          labelSelector:
+            matchLabels: {{- include "walrus.labels" . | nindent 14 }}
       affinity:
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "hard" }}
@@ -73,75 +56,34 @@ spec:
                 labelSelector:
                   matchLabels: {{- include "walrus.labels" . | nindent 20 }}
           {{- end }}
-      containers:
-        - name: walrusd
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          args:
-            - --config=/etc/walrus/walrusd.yaml
-            - --data-dir=/var/lib/walrus
-            - --node-id=$(POD_INDEX)
-            - --rack=$(POD_ZONE)
-            - --client-host=0.0.0.0
-            - --client-advertise={{ $host }}:9091
-            {{- with .Values.outside }}
-            {{- if .host }}
-            - --listener=outside=0.0.0.0:19091,advertise={{ .host }}:{{ div .firstPort 10 }}$(POD_INDEX)
-            {{- end }}
-            {{- end }}
-            - --raft-host=0.0.0.0
-            - --raft-advertise-host={{ $host }}
-            - --admin-host=0.0.0.0
-            - --registry-port=8081
-            - --peers={{ include "walrus.peers" . }}
-            {{- if $tls }}
-            - --tls={{ .Values.tls.mode }}
-            {{- end }}
-            {{- with .Values.login }}
-            - --login={{ . }}
-            {{- end }}
+      initContainers:
+        - name: service
+          {{- include "walrus.container" . | nindent 10 }}
+          command:
+            - sh
+            - -c
+            - | {{- .Files.Get "files/service.sh" | trim | nindent 14 }}
           env:
             - name: POD_NAME
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.name
+              valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.namespace
-            - name: POD_INDEX
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
-            # Set since Kubernetes 1.35; empty before, which is no rack.
-            - name: POD_ZONE
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
-            {{- if $tls }}
-            # Of walrusd, and of walrusctl in this container.
-            - name: WALRUS_TLS_DIR
-              value: /etc/walrus-tls
-            {{- end }}
-            {{- with .Values.env }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
-          {{- with .Values.envFrom }}
-          envFrom: {{- toYaml . | nindent 12 }}
-          {{- end }}
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+          resources: {{- include "walrus.smallResources" . | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/walrus}
+      containers:
+        - name: walrusd
+          {{- include "walrus.container" . | nindent 10 }}
+          args: {{- include "walrus.args" . | nindent 12 }}
+          {{- include "walrus.env" . | nindent 10 }}
           ports:
-            - name: client
-              containerPort: 9091
+            - {name: client, containerPort: 9091}
             {{- if .Values.outside.host }}
-            - name: outside
-              containerPort: 19091
+            - {name: outside, containerPort: 19091}
             {{- end }}
-            - name: peer
-              containerPort: 6001
-            - name: admin
-              containerPort: 7071
-            - name: registry
-              containerPort: 8081
+            - {name: peer, containerPort: 6001}
+            - {name: admin, containerPort: 7071}
+            - {name: registry, containerPort: 8081}
           # As `walrusctl node ready`: a node that starts, drains or failed gets no new clients.
           readinessProbe:
             httpGet:
@@ -169,62 +111,14 @@ spec:
           lifecycle:
             preStop:
               exec:
-                command: [walrusctl, node, may-stop, --wait, --timeout={{ . }}s]
+                {{- /* The gate needs no login, and an administrator's expired certificate must not open it. */}}
+                command: [walrusctl, node, may-stop, --wait, --timeout={{ . }}s{{ if $tls }}, --tls-dir=/etc/walrus-tls{{ end }}]
           {{- end }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
-            - name: data
-              mountPath: /var/lib/walrus
-            - name: settings
-              mountPath: /etc/walrus
-              readOnly: true
-            {{- if $tls }}
-            - name: tls
-              mountPath: /etc/walrus-tls
-              readOnly: true
-            {{- end }}
-            {{- with .Values.volumeMounts }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
-      volumes:
-        - name: settings
-          configMap:
-            name: {{ $name }}
-        {{- if $tls }}
-        # New certificates are used without a restart.
-        - name: tls
-          projected:
-            defaultMode: 0440
-            sources:
-              {{- with .Values.tls.secret }}
-              - secret:
-                  name: {{ . }}
-              {{- end }}
-              {{- with .Values.tls.server }}
-              - secret:
-                  name: {{ . }}
-                  items:
-                    - {key: tls.crt, path: server.pem}
-                    - {key: tls.key, path: server.key}
-                    - {key: ca.crt, path: ca.pem}
-              {{- end }}
-              {{- with .Values.tls.peer }}
-              - secret:
-                  name: {{ . }}
-                  items:
-                    - {key: tls.crt, path: peer.pem}
-                    - {key: tls.key, path: peer.key}
-                    - {key: ca.crt, path: node-ca.pem}
-              {{- end }}
-        {{- end }}
-        {{- with .Values.volumes }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+            - {name: data, mountPath: /var/lib/walrus}
+            {{- include "walrus.mounts" . | nindent 12 }}
+      volumes: {{- include "walrus.volumes" (dict "root" .) | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data

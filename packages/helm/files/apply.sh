@@ -1,0 +1,23 @@
+# shellcheck shell=sh disable=SC2154 # jobs.yaml sets the variables.
+# Applies the definition.
+export WALRUS_ENDPOINTS="$endpoint"
+# New topics should be placed on all nodes. But a cluster that stays degraded gets its definition too.
+walrusctl cluster health --quiet --wait --nodes "$nodes" --timeout 3m >/dev/null
+
+set -- --file /etc/walrus-job/definition.yaml --yes --reason "helm, definition $digest"
+"$prune" && set -- "$@" --prune
+# A confirmation stays in the values, so it counts only for the definition that it was given for.
+[ "${confirm#*@}" = "$digest" ] && set -- "$@" --confirm "${confirm%@*}"
+for attempts_left in 2 1 0; do
+    walrusctl apply "$@"
+    status=$?
+    # The node that was asked may be the next one to restart. An apply can be repeated.
+    case $status:$attempts_left in
+    [15]:[12]) sleep 10 ;;
+    *) break ;;
+    esac
+done
+[ $status = 0 ] && exit
+echo "The pods have their new values, but the definition is not applied."
+echo "If the plan asks for a text like delete-2, repeat the upgrade with --set apply.confirm=delete-2@$digest"
+exit $status
