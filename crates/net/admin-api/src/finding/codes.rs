@@ -221,10 +221,12 @@ codes! {
         CertificateRefused = "certificate_refused", "warning",
             means "others refuse a certificate that the node uses",
             remedy "the message names cause and remedy";
-        PeerUnreachable = "peer_unreachable", "warning",
-            means "the node cannot open a new connection to another one that is in service; it \
-                tries every 10 seconds",
-            remedy "restart no node; check the network and the certificates between them";
+        PeerUnreachable = "peer_unreachable",
+            "warning, or critical while a node that most nodes cannot reach leads partitions",
+            means "a node cannot open a new connection to another one that is in service; it \
+                tries every 10 seconds. If most cannot, that node \
+                [gives up its roles](run.md#a-node-that-others-cannot-reach)",
+            remedy "restart no node; check the advertised address, the network and the certificates";
         KeySetUnreadable = "key_set_unreadable", "warning",
             means "the node cannot read `oauth.key-set`, so it refuses tokens with a new key",
             remedy "check the file or the identity provider; the node tries again every five \
