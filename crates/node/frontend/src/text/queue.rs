@@ -47,6 +47,9 @@ pub struct TextCursors {
     topics: ShortLock<HashMap<TopicId, Arc<Mutex<Queue>>>>,
     /// The number of [`Hold`]s. While it is not 0, GET returns no entries here.
     held: Arc<AtomicUsize>,
+    /// Locked during a commit. A commit takes the moved offsets out of their queue, so a second one
+    /// would find nothing to do and return before they are durable.
+    committing: Mutex<()>,
     /// Whether the last commit before shutdown is done.
     stopped: AtomicBool,
 }
@@ -234,8 +237,9 @@ impl TextCursors {
         self.stopped.load(Ordering::Acquire)
     }
 
-    /// Commits all cursors that moved.
+    /// Commits all cursors that moved, and waits for a commit that is in progress.
     pub async fn commit(&self, frontend: &Arc<Frontend>) {
+        let _alone = self.committing.lock().await;
         let queues: Vec<_> = self.topics.lock().values().cloned().collect();
         for queue in queues {
             let (name, moved) = {
@@ -245,26 +249,27 @@ impl TextCursors {
             if moved.is_empty() {
                 continue;
             }
-            let committed = cursor::keep(frontend, &group_of(&name), &name, &moved).await;
+            let Err(why) = cursor::keep(frontend, &group_of(&name), &name, &moved).await else {
+                continue;
+            };
             let mut queue = queue.lock().await;
-            match committed {
-                Ok(()) => {}
-                // The new coordinator continues at the last committed offset.
-                Err(CursorError::NotHere(why)) => {
-                    debug!(topic = name, why, "a GET cursor moved to another node");
-                    queue.coordinator = Weak::new();
-                }
-                Err(CursorError::Failed(why)) => {
-                    warn!(
-                        topic = name,
-                        why,
-                        "a GET cursor could not be committed and is tried again; after a crash, GET may return entries twice"
-                    );
-                    for (partition, offset) in moved {
-                        // Keep offsets that moved meanwhile.
-                        queue.moved.entry(partition).or_insert(offset);
-                    }
-                }
+            // While this node leads the partition, for example with a late lease, nobody else has
+            // returned entries. Loading the cursor again would repeat the last ones.
+            if queue.coordinator.upgrade().is_none_or(|partition| partition.is_closed()) {
+                debug!(topic = name, %why, "a GET cursor moved to another node");
+                queue.coordinator = Weak::new();
+                continue;
+            }
+            if let CursorError::Failed(why) = why {
+                warn!(
+                    topic = name,
+                    why,
+                    "a GET cursor could not be committed and is tried again; after a crash, GET may return entries twice"
+                );
+            }
+            for (partition, offset) in moved {
+                // Keep offsets that moved meanwhile.
+                queue.moved.entry(partition).or_insert(offset);
             }
         }
     }
