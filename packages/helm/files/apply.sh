@@ -17,7 +17,7 @@ for attempts_left in 2 1 0; do
     *) break ;;
     esac
 done
-[ $status = 0 ] && exit
+[ "$status" = 0 ] && exit
 echo "The pods have their new values, but the definition is not applied."
 echo "If the plan asks for a text like delete-2, repeat the upgrade with --set apply.confirm=delete-2@$digest"
-exit $status
+exit "$status"

@@ -24,7 +24,7 @@ set -- --file /etc/walrus-job/definition.yaml --dry-run --answer-timeout 5s
 said=$(WALRUS_ENDPOINTS=$endpoint walrusctl apply "$@" 2>&1)
 status=$?
 case $status in
-0) echo "the cluster accepts the definition" ;;
+0) ;;
 2 | 6) echo "$said" && exit $status ;;
 # This upgrade may be the one that repairs the cluster.
 *) [ -z "$endpoint" ] || printf 'the definition was not compared with the cluster:\n%s\n' "$said" ;;

@@ -74,6 +74,11 @@ spec:
       containers:
         - name: walrusd
           {{- include "walrus.container" . | nindent 10 }}
+          command:
+            - sh
+            - -c
+            - | {{- .Files.Get "files/node.sh" | trim | nindent 14 }}
+            - walrusd
           args: {{- include "walrus.args" . | nindent 12 }}
           {{- include "walrus.env" . | nindent 10 }}
           ports:
