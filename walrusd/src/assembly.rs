@@ -113,6 +113,7 @@ pub(crate) fn assemble(
     let links = Arc::downgrade(&operator.links);
     operator.frontend.serve_links(links);
     operator.frontend.serve_operators(Arc::<RequestHandler>::downgrade(&requests));
+    peer_port.node.register_claims(Arc::<RequestHandler>::clone(&requests));
     peer_port.node.register_rpc(requests);
     (operator, Scheduled { rolls: roll_worker, ticks })
 }

@@ -10,12 +10,14 @@ use walrus_broker::{
     compaction,
     disks::keeper,
     peer::PeerIdentity,
-    peer_node::RpcHandler,
+    peer_node::{Claim, Claims, RpcHandler},
     rpc::{self, Answer, NodeRequest},
 };
 use walrus_frontend::{ServesOperators, text::forwarded};
 use walrus_operator::{
-    Operator, bucket, disks, lag, operations, operations::removal, transactions,
+    Operator, bucket, disks, lag, operations,
+    operations::{removal, replacement},
+    transactions,
 };
 use walrus_types::NodeId;
 
@@ -45,6 +47,20 @@ impl ServesOperators for RequestHandler {
 
     fn unregister(self: Arc<Self>, node: NodeId) -> BoxFuture<'static, Result<(), ApiError>> {
         Box::pin(async move { removal::unregister(&self.operator()?, node).await })
+    }
+}
+
+impl Claims for RequestHandler {
+    fn claim(&self, from: PeerIdentity, claim: Claim) -> BoxFuture<'static, Result<(), String>> {
+        let operator = self.operator();
+        Box::pin(async move {
+            let operator = operator.map_err(|why| why.message)?;
+            let freed = Box::pin(replacement::free_id(&operator, &claim, from.storage)).await;
+            freed.map_err(|why| match why.hint {
+                Some(next) => format!("{}; next: {next}", why.message),
+                None => why.message,
+            })
+        })
     }
 }
 

@@ -185,6 +185,8 @@ pub enum Feature {
     Pins,
     /// The configs of the cluster have subscriptions to the metrics of clients.
     ClientMetrics,
+    /// Nodes take the request of an empty node to replace the lost one that had its id.
+    Replacements,
     /// Nodes know further dynamic settings, such as the default of `cleanup.policy`. They also
     /// compare the values that single nodes have for a setting that must be equal.
     FurtherSettings,
@@ -235,6 +237,7 @@ impl Feature {
             | Self::LogRewrite
             | Self::ReplicaChecks
             | Self::ClientMetrics
+            | Self::Replacements
             | Self::FurtherSettings
             | Self::KeptFiles => FeatureLevel(4),
         }

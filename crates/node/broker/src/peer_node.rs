@@ -7,17 +7,18 @@
 use std::{
     fmt,
     sync::{Arc, OnceLock},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tracing::{debug, info, warn};
 use walrus_metadata::NodeState;
 use walrus_raft::{Lane, Quorum, RaftId, RaftPeer};
 use walrus_replication::Refusal;
-use walrus_types::{BrokerEpoch, ClusterId};
+use walrus_types::{BrokerEpoch, ClusterId, NodeId};
 
 use crate::{
     controller::ControllerState,
@@ -41,6 +42,25 @@ enum JoinRequest {
     Probe,
     /// Asks to join; other brokers reach the sender at this address.
     Join(RaftPeer),
+    /// Asks to free an id. Only sent to brokers that know `Feature::Replacements`.
+    Claim(Claim),
+}
+
+/// A broker without data wants an id that a broker with a lost disk may still have.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Claim {
+    /// The id, and the address that the broker advertises.
+    pub peer: RaftPeer,
+    /// Whether the broker has reached itself at that address.
+    pub has_address: bool,
+}
+
+/// A broker that has connected, and that belongs to a cluster.
+#[derive(Debug, Clone, Copy)]
+pub struct Visit {
+    pub node: NodeId,
+    pub cluster: ClusterId,
+    pub at: Instant,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -97,6 +117,12 @@ pub trait RpcHandler: Send + Sync + 'static {
     fn request(&self, from: PeerIdentity, body: Bytes) -> BoxFuture<'static, Bytes>;
 }
 
+/// Handles claims.
+pub trait Claims: Send + Sync + 'static {
+    /// Succeeds if the id is free for the sender. Otherwise returns what that has to wait for.
+    fn claim(&self, from: PeerIdentity, claim: Claim) -> BoxFuture<'static, Result<(), String>>;
+}
+
 /// Handles everything that arrives on the peer port.
 pub struct PeerNode {
     peers: Arc<Peers>,
@@ -105,6 +131,8 @@ pub struct PeerNode {
     heartbeats: OnceLock<Arc<dyn Heartbeats>>,
     rolls: OnceLock<Arc<dyn RollRequests>>,
     rpc: OnceLock<Arc<dyn RpcHandler>>,
+    claims: OnceLock<Arc<dyn Claims>>,
+    last_visit: Mutex<Option<Visit>>,
 }
 
 impl PeerNode {
@@ -117,6 +145,8 @@ impl PeerNode {
             heartbeats: OnceLock::new(),
             rolls: OnceLock::new(),
             rpc: OnceLock::new(),
+            claims: OnceLock::new(),
+            last_visit: Mutex::default(),
         })
     }
 
@@ -140,6 +170,15 @@ impl PeerNode {
 
     pub fn register_rpc(&self, rpc: Arc<dyn RpcHandler>) {
         let _there = self.rpc.set(rpc);
+    }
+
+    pub fn register_claims(&self, claims: Arc<dyn Claims>) {
+        let _there = self.claims.set(claims);
+    }
+
+    /// The last broker of any cluster that has connected. It proves that this cluster exists.
+    pub fn last_visit(&self) -> Option<Visit> {
+        *self.last_visit.lock()
     }
 
     /// Whether appends of that broker are handled at all. Called for every append: the replica
@@ -196,6 +235,7 @@ impl PeerNode {
     async fn join(
         group: Option<Quorum>,
         cluster: Option<ClusterId>,
+        claims: Option<Arc<dyn Claims>>,
         from: PeerIdentity,
         body: Bytes,
     ) -> JoinAnswer {
@@ -213,6 +253,13 @@ impl PeerNode {
                         JoinAnswer::Cluster(cluster)
                     }
                     Err(why) => JoinAnswer::Refused(why.to_string()),
+                }
+            }
+            Ok(JoinRequest::Claim(claim)) => {
+                let Some(claims) = claims else { return JoinAnswer::NoCluster };
+                match claims.claim(from, claim).await {
+                    Ok(()) => JoinAnswer::Cluster(cluster),
+                    Err(why) => JoinAnswer::Refused(why),
                 }
             }
             Err(why) => JoinAnswer::Refused(format!("malformed: {why}")),
@@ -244,6 +291,10 @@ impl PeerHandler for PeerNode {
     fn welcome(&self, hello: &Hello) -> Welcome {
         self.judge(&hello.from)?;
         self.peers.note(hello.from);
+        if let Some(cluster) = hello.from.cluster {
+            let visit = Visit { node: hello.from.node, cluster, at: Instant::now() };
+            *self.last_visit.lock() = Some(visit);
+        }
         Ok(self.peers.me())
     }
 
@@ -262,9 +313,10 @@ impl PeerHandler for PeerNode {
                 None => nothing(),
             },
             Subject::Join => {
-                Box::pin(
-                    async move { messages::encode(&Self::join(group, cluster, from, body).await) },
-                )
+                let claims = self.claims.get().cloned();
+                Box::pin(async move {
+                    messages::encode(&Self::join(group, cluster, claims, from, body).await)
+                })
             }
             Subject::Heartbeat
             | Subject::Roll
@@ -335,6 +387,15 @@ impl PeerHandler for PeerNode {
 /// safely.
 pub async fn join(peers: &Peers, at: (&str, u16), me: RaftPeer) -> Result<ClusterId, JoinError> {
     ask(peers, at, &JoinRequest::Join(me)).await
+}
+
+/// Asks the broker at `at` to free an id, and succeeds once it is free. Can be repeated safely.
+///
+/// # Errors
+/// [`JoinError::Refused`] says what the claim waits for. [`JoinError::NoCluster`]: that broker does
+/// not serve yet.
+pub async fn claim(peers: &Peers, at: (&str, u16), claim: Claim) -> Result<ClusterId, JoinError> {
+    ask(peers, at, &JoinRequest::Claim(claim)).await
 }
 
 /// Asks the broker at `at` for its cluster.

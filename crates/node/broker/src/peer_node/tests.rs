@@ -1,13 +1,13 @@
 //! Brokers in one process that form a metadata quorum over loopback.
 
-use std::{path::PathBuf, time::Instant};
+use std::path::PathBuf;
 
 use uuid::Uuid;
 use walrus_host::net::TcpListener;
 use walrus_metadata::{Address, Addresses, Command, NodeChange, Register, Reply, SetNodeState};
 use walrus_raft::{Identity, MetadataNode, RaftConfig, Start, Transport};
 use walrus_storage::disk::{Disk, SimDisk};
-use walrus_types::{NodeId, StorageId};
+use walrus_types::StorageId;
 
 use super::*;
 use crate::{peer::server, tasks::Tasks};

@@ -28,6 +28,7 @@ pub(crate) mod progress;
 mod racks;
 pub mod refusal;
 pub mod removal;
+pub mod replacement;
 pub mod requests;
 pub(crate) mod rolling;
 mod state;
