@@ -127,7 +127,7 @@ fn a_node_without_its_folder_is_sent_away_with_both_storage_ids() -> Result<()> 
     let log = node.log();
     let new = storage_id(&data_dir)?;
     ensure!(old != new && log.contains(&old) && log.contains(&new), "{log}");
-    ensure!(log.contains("\n  next: "), "{log}");
+    ensure!(log.contains("\n  next: ") && log.contains("cluster.replace-lost-disk"), "{log}");
     Ok(())
 }
 

@@ -34,6 +34,7 @@ mod kept_files;
 mod keys;
 mod kubernetes;
 mod listeners;
+mod lost_disk;
 mod manual;
 mod open_files;
 mod order;

@@ -10,6 +10,8 @@
 //! first of the list creates one |
 //! | empty | none | creates a cluster of one node |
 //!
+//! `bootstrap/replacement.rs` has what changes with `cluster.replace-lost-disk`.
+//!
 //! A node whose settings name others never creates a cluster because these do not respond: that
 //! would be a second one under the same addresses (M14). To find out whether an address is its own,
 //! the node connects to it, because it may be listed under any of its names.
@@ -18,6 +20,8 @@
 //! saves the id first, a node that joins saves it when it has the metadata. So a data directory
 //! with a cluster id has the metadata too, unless no other node ever saw the cluster. One without
 //! an id never creates the cluster that it was joining.
+
+mod replacement;
 
 use std::{
     collections::BTreeMap,
@@ -35,6 +39,8 @@ use walrus_host::random;
 use walrus_metadata::FeatureLevel;
 use walrus_raft::{MetadataNode, RaftPeer, Start};
 use walrus_types::{ClusterId, NodeId};
+
+pub use self::replacement::Replacement;
 
 /// The delay before the other nodes are asked again.
 const ASK_AGAIN: Duration = Duration::from_millis(100);
@@ -131,7 +137,8 @@ fn next_step(why: &HelloRefusal) -> String {
         ),
         HelloRefusal::OtherStorage { node, known, .. } => format!(
             "start {node} with the data directory of storage {known}; if it is lost, remove {node} \
-             from the cluster, or see walrusd recover --help when most voters are lost; if this is a new node, give it another --node-id"
+             from the cluster or set cluster.replace-lost-disk, or see walrusd recover --help when \
+             most voters are lost; if this is a new node, give it another --node-id"
         ),
         HelloRefusal::Removed { .. } => REMOVED_NEXT.into(),
         HelloRefusal::OldProgram { .. } => {
@@ -151,6 +158,7 @@ pub async fn form(
     peers: &Peers,
     me: &RaftPeer,
     folder: Folder,
+    mut replacement: Option<&mut Replacement>,
     waiting: impl Fn(&str),
 ) -> Result<Bootstrapped, BootstrapError> {
     match folder {
@@ -166,10 +174,9 @@ pub async fn form(
     }
     let mut patience = Patience::default();
     loop {
-        let look = match (&config.join, config.peers.as_slice()) {
-            (Some(at), _) => knock(peers, at, me).await,
-            (None, []) => Ok(Look::Founds(FeatureLevel::NEWEST)),
-            (None, listed) => meet(peers, listed, me).await,
+        let look = match &mut replacement {
+            Some(replacement) => Box::pin(replacement.look(config, peers, me)).await,
+            None => look(config, peers, me).await,
         };
         let look = match look {
             Ok(look) => {
@@ -198,6 +205,9 @@ pub async fn form(
         };
         waiting(&why);
         patience.wait(&why).await;
+        if replacement.is_some() {
+            tokio::time::sleep(replacement::CLAIM_AGAIN).await;
+        }
     }
 }
 
@@ -254,6 +264,19 @@ enum Look {
     Founds(FeatureLevel),
     /// Neither, with the reason.
     Waits(String),
+}
+
+/// One attempt to get a cluster.
+async fn look(
+    config: &ClusterConfig,
+    peers: &Peers,
+    me: &RaftPeer,
+) -> Result<Look, BootstrapError> {
+    match (&config.join, config.peers.as_slice()) {
+        (Some(at), _) => knock(peers, at, me).await,
+        (None, []) => Ok(Look::Founds(FeatureLevel::NEWEST)),
+        (None, listed) => meet(peers, listed, me).await,
+    }
 }
 
 /// Asks one node to accept this one.

@@ -30,7 +30,7 @@ use walrus_types::ReplicaId;
 
 use crate::{
     admin::{BootstrapChoice, BootstrapSignal, Health},
-    bootstrap::{self, Bootstrapped, Folder},
+    bootstrap::{self, Bootstrapped, Folder, Replacement},
     data_dir::DataDir,
     features,
     listeners::{ListenError, NodeAddresses},
@@ -47,6 +47,7 @@ pub struct PeerPort {
     pub node: Arc<PeerNode>,
     /// The peer port, or why it is not open.
     door: Result<SocketAddr, ListenError>,
+    tls: Option<Arc<PeerTls>>,
     tasks: Tasks,
 }
 
@@ -63,10 +64,10 @@ impl PeerPort {
         let door = door.and_then(|listener| {
             let address = listener.local_addr()?;
             let serves = Arc::<PeerNode>::clone(&node);
-            tasks.spawn("peers", server::accept((listener, tls), serves, tasks.clone()));
+            tasks.spawn("peers", server::accept((listener, tls.clone()), serves, tasks.clone()));
             Ok(address)
         });
-        Self { peers, node, door, tasks }
+        Self { peers, node, door, tls, tasks }
     }
 
     /// The address of the peer port, if it is open.
@@ -166,10 +167,15 @@ impl<'a> Startup<'a> {
                 BootstrapChoice::Join(at) => config.join = Some(at),
             }
         }
-        let peers = &self.peer_port.peers;
+        let PeerPort { peers, node, tls, .. } = self.peer_port;
+        let mut replacement = config
+            .replace_lost_disk
+            .then(|| Replacement::new(peers.me(), tls.clone(), Arc::clone(node)));
         let formed = loop {
+            let forming =
+                bootstrap::form(&config, peers, &self.me, folder, replacement.as_mut(), waiting);
             let corrected = tokio::select! {
-                formed = bootstrap::form(&config, peers, &self.me, folder, waiting) => break formed?,
+                formed = forming => break formed?,
                 at = self.bootstrap.corrected(config.join.clone()) => at,
             };
             config.join = Some(corrected);

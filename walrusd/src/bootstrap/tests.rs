@@ -53,7 +53,7 @@ impl Node {
         folder: Folder,
     ) -> Result<Bootstrapped, BootstrapError> {
         let waiting = |why: &str| self.logged.lock().unwrap().push(why.to_owned());
-        form(config, &self.peers, &self.me, folder, waiting).await
+        form(config, &self.peers, &self.me, folder, None, waiting).await
     }
 
     /// Opens its metadata and serves it.
