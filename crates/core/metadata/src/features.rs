@@ -187,6 +187,8 @@ pub enum Feature {
     ClientMetrics,
     /// Nodes take the request of an empty node to replace the lost one that had its id.
     Replacements,
+    /// Heartbeats and their responses say to which nodes no new connection can be opened.
+    BeatDials,
     /// Nodes know further dynamic settings, such as the default of `cleanup.policy`. They also
     /// compare the values that single nodes have for a setting that must be equal.
     FurtherSettings,
@@ -237,6 +239,7 @@ impl Feature {
             | Self::LogRewrite
             | Self::ReplicaChecks
             | Self::ClientMetrics
+            | Self::BeatDials
             | Self::Replacements
             | Self::FurtherSettings
             | Self::KeptFiles => FeatureLevel(4),
