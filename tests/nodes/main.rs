@@ -61,6 +61,7 @@ mod timing;
 mod transactions;
 mod transactions_faults;
 mod truncation;
+mod unreachable;
 mod wall_clock;
 mod workloads;
 mod zones;
