@@ -25,6 +25,7 @@
 //!   whole TTL first (M6). For the previous controller, the silence that caused the election counts
 //!   as well ([`Watch::after`]).
 //! - A node that is fenced repeatedly waits longer each time before it gets leases (L1).
+//! - A node to which most others cannot open a connection gives up its roles (L26, `reach.rs`).
 //!
 //! Safety does not depend on this: replicas refuse appends of a fenced broker epoch. Leases permit
 //! local reads and stop old leaders early.
@@ -35,11 +36,13 @@
 
 mod disks;
 mod lease;
+mod reach;
 mod room;
 mod watch;
 
-pub use disks::Stuck;
+pub use disks::{Stuck, continues_without};
 pub use lease::{NodeLease, PartitionLease};
+pub use reach::{DIAL_FAILURES_MIN, Dial, Dialer, Reach, ResignReason, Resignation, Voter};
 pub use room::DiskRoom;
 pub use watch::{Answer, Fence, FenceReason, Heartbeat, Watch};
 

@@ -174,6 +174,8 @@ pub enum Obstacle {
     DiskFull,
     #[error("its disk is slower than those of the other brokers")]
     DiskSlow,
+    #[error("most other brokers cannot open a connection to it")]
+    Unreachable,
     #[error("it is not a replica")]
     NoReplica,
     #[error("it reaches only {reach} of the {write_quorum} replicas that it needs")]

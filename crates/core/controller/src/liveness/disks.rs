@@ -92,20 +92,25 @@ impl Stuck {
     /// write the next one. A segment without other replicas cannot continue without this disk
     /// anyway.
     pub fn spares(&self, replicas: impl IntoIterator<Item = NodeId>, w: usize) -> bool {
-        let mut all = 0_usize;
-        let mut has_it = false;
-        let mut work = 0;
-        for replica in replicas {
-            all += 1;
-            has_it |= replica == self.node;
-            work += usize::from(self.others.contains(&replica));
+        let replicas: Vec<NodeId> = replicas.into_iter().collect();
+        if replicas == [self.node] {
+            return Self::is_dead(self.ms);
         }
-        match all {
-            _ if !has_it => true,
-            1 => Self::is_dead(self.ms),
-            _ => work >= (all + 1).saturating_sub(w).max(w.min(all - 1)),
-        }
+        continues_without(self.node, &self.others, &replicas, w)
     }
+}
+
+/// Whether `others` can seal a segment with these replicas without `node`, and write the next one.
+#[must_use]
+pub fn continues_without(
+    node: NodeId,
+    others: &BTreeSet<NodeId>,
+    replicas: &[NodeId],
+    w: usize,
+) -> bool {
+    let all = replicas.len();
+    let work = replicas.iter().filter(|replica| others.contains(replica)).count();
+    !replicas.contains(&node) || work >= (all + 1).saturating_sub(w).max(w.min(all - 1))
 }
 
 #[cfg(test)]

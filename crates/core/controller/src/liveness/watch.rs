@@ -13,12 +13,13 @@ use walrus_types::{BrokerEpoch, NodeId, TimestampMs};
 use super::{
     FENCE_AGAIN_MS, FORGIVEN_AFTER_MS, LEASE_WAIT_MAX_MS, LEASE_WAIT_MS, LeaseTimes,
     disks::{Flushes, Stuck},
+    reach::{Dial, Reach, Witness},
 };
 
 /// A node sends this every 100 ms.
 ///
-/// Feature level 2 added the fields that are skipped here. They are sent in a separate part, which
-/// nodes of level 1 neither send nor receive.
+/// Later feature levels added the fields that are skipped here. They are sent in separate parts,
+/// which older nodes neither send nor receive.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Heartbeat {
     pub broker_epoch: BrokerEpoch,
@@ -36,6 +37,9 @@ pub struct Heartbeat {
     /// The wall-clock time when it was sent, if the node knows it.
     #[serde(skip)]
     pub wall_clock: Option<TimestampMs>,
+    /// What its attempts to open new connections have shown (L26).
+    #[serde(skip)]
+    pub dials: Option<Vec<Dial>>,
 }
 
 /// The controller's response to a heartbeat.
@@ -58,6 +62,8 @@ pub enum FenceReason {
     Silent { ms: u64 },
     /// A flush hangs (L15).
     StuckFlush { ms: u64 },
+    /// Others cannot connect to it, so it cannot be asked to give up its partitions (L26).
+    Unreachable,
 }
 
 /// The controller proposes this to the metadata, and then seals all segments that the node leads.
@@ -104,6 +110,7 @@ impl Seen {
             is_leaving: false,
             disk_full: false,
             wall_clock: None,
+            dials: None,
         };
         let flushes = Flushes::none();
         Self { broker_epoch, state, last_heartbeat: now, beat, flushes, fences: 0, fenced_at: None }
@@ -280,10 +287,25 @@ impl Watch {
 
     /// Fences a node whose flush hangs.
     pub fn condemn(&mut self, stuck: &Stuck, now: UptimeMs) -> Option<Fence> {
-        let seen = self.nodes.get_mut(&stuck.node)?;
-        let why = FenceReason::StuckFlush { ms: stuck.ms };
+        self.condemn_for(stuck.node, FenceReason::StuckFlush { ms: stuck.ms }, now)
+    }
+
+    /// Fences a node whose heartbeats arrive.
+    pub fn condemn_for(&mut self, node: NodeId, why: FenceReason, now: UptimeMs) -> Option<Fence> {
+        let seen = self.nodes.get_mut(&node)?;
         seen.state = State::Condemned { why, at: now };
-        Some(Fence { node: stuck.node, broker_epoch: seen.broker_epoch, why })
+        Some(Fence { node, broker_epoch: seen.broker_epoch, why })
+    }
+
+    /// To which nodes the others can open connections.
+    #[must_use]
+    pub fn reach(&self, now: UptimeMs) -> Reach {
+        let mut witnesses = Vec::new();
+        for (node, seen) in self.nodes.iter().filter(|(_, seen)| self.is_well(seen, now)) {
+            let dials = seen.beat.dials.as_deref();
+            witnesses.push(Witness { node: *node, broker_epoch: seen.broker_epoch, dials });
+        }
+        Reach::of(&witnesses)
     }
 
     /// The nodes to fence now. Call this several times per TTL. A fence is returned again until the
@@ -355,6 +377,7 @@ impl fmt::Display for FenceReason {
             Self::ProcessGone => f.write_str("its process is gone"),
             Self::Silent { ms } => write!(f, "no heartbeat for {ms} ms"),
             Self::StuckFlush { ms } => write!(f, "a disk flush has been hanging for {ms} ms"),
+            Self::Unreachable => f.write_str("other nodes cannot open a connection to it"),
         }
     }
 }

@@ -60,6 +60,7 @@ pub(super) fn obstacle(
         (node.availability == Availability::Draining || node.leaders_drained, Obstacle::Draining),
         (node.disk_full, Obstacle::DiskFull),
         (node.disk_slow, Obstacle::DiskSlow),
+        (node.is_unreachable, Obstacle::Unreachable),
         (!replicas.contains(&leader), Obstacle::NoReplica),
         (reach < w, Obstacle::NoQuorum { reach, write_quorum: w }),
     ];
@@ -90,7 +91,8 @@ impl Choice<'_> {
         let short = previous.is_some_and(|previous| previous.short.contains(&id));
         (
             self.reach(id) < self.w,
-            (draining, node.disk_full, node.leaders_drained, node.disk_slow, !node.may_take_leases),
+            (draining, node.disk_full, node.is_unreachable),
+            (node.leaders_drained, node.disk_slow, !node.may_take_leases),
             self.nodes.cut(id, self.replicas),
             (!self.was_replica(id), !self.has_restarted(id), short),
             !self.is_preferred(id),

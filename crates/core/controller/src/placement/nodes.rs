@@ -36,6 +36,8 @@ pub struct Node {
     pub disk_full: bool,
     /// Its disk is slower than those of other nodes, so it should lead nothing (L15).
     pub disk_slow: bool,
+    /// Most other nodes cannot open a connection to it, so it should lead nothing (L26).
+    pub is_unreachable: bool,
     /// An operator wants it to lead nothing.
     pub leaders_drained: bool,
     /// Reassignments move partitions away from it, so the balance gives it no replicas.
@@ -71,7 +73,7 @@ impl Node {
 
     /// Whether its leaderships move away, although its replicas stay.
     pub(super) const fn gives_up_leases(&self) -> bool {
-        self.disk_slow || self.leaders_drained
+        self.disk_slow || self.is_unreachable || self.leaders_drained
     }
 }
 
@@ -101,6 +103,15 @@ impl Nodes {
     pub fn with_vacated(mut self, vacated: &BTreeSet<NodeId>) -> Self {
         for node in self.0.values_mut() {
             node.is_vacated = vacated.contains(&node.id);
+        }
+        self
+    }
+
+    /// The same nodes, of which these keep their leaderships and wait for further ones.
+    #[must_use]
+    pub fn with_waiting(mut self, waiting: &BTreeSet<NodeId>) -> Self {
+        for node in self.0.values_mut() {
+            node.may_take_leases &= !waiting.contains(&node.id);
         }
         self
     }

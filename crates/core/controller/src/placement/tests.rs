@@ -37,6 +37,7 @@ fn node(text: &str) -> Node {
             "full" => node.disk_full = true,
             "vacated" => node.is_vacated = true,
             "slow" => node.disk_slow = true,
+            "unreachable" => node.is_unreachable = true,
             "waits" => node.may_take_leases = false,
             "disk" => node.storage = storage(id, value.parse().unwrap()),
             "rack" => node.rack = Some(value.to_owned()),
@@ -245,6 +246,8 @@ fn the_lease_moves_inside_the_set_by_its_policy() {
         (LeastLoaded, "1:leases=9 2:waits 3:leases=7", "1* 2 3", "1 2 3* write_quorum=2"),
         (LeastLoaded, "1:fenced=1 2:waits 3:fenced=99", "1* 2 3", "2* write_quorum=1"),
         (Keep, "1:slow 2 3:leases=1", "1* 2 3", "1 2* 3 write_quorum=2"),
+        (Keep, "1:unreachable 2:slow 3:full", "1* 2 3", "1 2* 3 write_quorum=2"),
+        (Keep, "1:unreachable 2:full 3:full", "1* 2 3", "1* 2 3 write_quorum=2"),
         (Keep, "1:slow 2:slow 3:slow", "1* 2 3", "1* 2 3 write_quorum=2"),
         (LeastLoaded, "1:draining 2:leases=9 3:leases=8", "1* 2 3", "2 3* write_quorum=2"),
         // A new replica has to fetch the partition's state first.
