@@ -6,6 +6,7 @@
 
 use std::{
     fmt,
+    net::IpAddr,
     sync::{Arc, OnceLock},
     time::{Duration, Instant},
 };
@@ -298,6 +299,10 @@ impl PeerHandler for PeerNode {
         Ok(self.peers.me())
     }
 
+    fn accepted(&self, from: PeerIdentity, lane: Lane, address: IpAddr) {
+        self.peers.routes.accepted(&from, lane, address);
+    }
+
     fn answer(
         &self,
         from: PeerIdentity,
@@ -377,6 +382,7 @@ impl PeerHandler for PeerNode {
     }
 
     fn ended(&self, from: PeerIdentity, lane: Lane) {
+        self.peers.routes.ended(&from, lane);
         if let (Lane::Control, Some(heartbeats)) = (lane, self.heartbeats.get()) {
             heartbeats.peer_ended(from);
         }

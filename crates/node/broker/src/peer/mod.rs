@@ -15,7 +15,8 @@
 //! of its own, so that long messages do not delay urgent ones. Appends may have several.
 //!
 //! `peers.rs` sends requests, `server.rs` receives them, `hello.rs` is the handshake, `frame.rs` the
-//! framing. `replication_stream.rs` sends the messages of `append.rs` in order.
+//! framing. `replication_stream.rs` sends the messages of `append.rs` in order. `routes.rs` has the
+//! addresses to try when the name of a broker fails.
 
 pub(crate) mod append;
 mod error;
@@ -24,6 +25,7 @@ pub(crate) mod hello;
 mod misdirected_clients;
 pub(crate) mod peers;
 pub mod replication_stream;
+mod routes;
 pub mod server;
 mod tls;
 

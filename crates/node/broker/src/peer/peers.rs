@@ -1,9 +1,10 @@
 //! Sends requests to other brokers. Each address and lane has one connection, opened when first
 //! needed.
 
+mod connect;
+
 use std::{
     collections::{BTreeMap, HashMap},
-    io,
     sync::{
         Arc, Weak,
         atomic::{AtomicU16, AtomicU64, Ordering},
@@ -17,33 +18,33 @@ use parking_lot::Mutex;
 use tokio::{
     sync::{Mutex as AsyncMutex, Semaphore, mpsc, oneshot, watch},
     task::AbortHandle,
-    time::{Instant, timeout, timeout_at},
+    time::{Instant, timeout_at},
 };
 use tracing::debug;
 use walrus_admin_api::rack::Cause;
-use walrus_host::net::{CloseWatch, TcpStream, lookup_host};
 use walrus_metadata::{FeatureLevel, Node};
 use walrus_raft::{CallError, Destination, Lane, Transport};
-use walrus_tls::WriteHalf;
 use walrus_types::{BrokerEpoch, ClusterId, NodeId, StorageId};
 
+pub(super) use self::connect::{ConnectError, Opened};
 use super::{
-    frame::{self, INCOMING_BYTES_MAX, Incoming, Kind, Outgoing, PeerReader, QUEUE_MAX, Subject},
-    hello::{self, Hello, HelloRefusal, PROTOCOL, PeerIdentity},
+    frame::{self, INCOMING_BYTES_MAX, Incoming, Kind, Outgoing, QUEUE_MAX, Subject},
+    hello::{HelloRefusal, PeerIdentity},
+    routes::Routes,
     tls::PeerTls,
 };
 use crate::rack_counters::{RackCounters, SharedLocality};
 
 /// Connections to other brokers; a cluster needs far fewer.
 const CONNECTIONS_MAX: usize = 4096;
-/// Timeout of a connection attempt.
-const CONNECT_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct SlotKey {
     host: String,
     port: u16,
     lane: Lane,
+    /// For a name, the expected disk: its fallbacks may lead elsewhere than those of another.
+    storage: Option<StorageId>,
 }
 
 /// The request connections of this broker.
@@ -63,6 +64,7 @@ pub struct Peers {
     /// For tasks that open connections.
     own: Weak<Self>,
     pub(crate) racks: RackCounters,
+    pub(crate) routes: Routes,
 }
 
 /// A connection slot.
@@ -105,6 +107,7 @@ impl Peers {
             tls,
             own: Weak::clone(own),
             racks: RackCounters::default(),
+            routes: Routes::default(),
         })
     }
 
@@ -146,23 +149,6 @@ impl Peers {
 
     pub(super) fn watch_me(&self) -> watch::Receiver<PeerIdentity> {
         self.me.subscribe()
-    }
-
-    /// Whether the host refuses connections to this port, so the process is gone. False when that
-    /// is not certain.
-    pub async fn is_refused(&self, host: &str, port: u16) -> bool {
-        let refused = async {
-            let mut any = false;
-            for address in lookup_host((host, port)).await.into_iter().flatten() {
-                let error = TcpStream::connect(address).await.err();
-                if error.is_none_or(|error| error.kind() != io::ErrorKind::ConnectionRefused) {
-                    return false;
-                }
-                any = true;
-            }
-            any
-        };
-        timeout(CONNECT_MAX, refused).await.unwrap_or(false)
     }
 
     /// Sends a request to the broker at `host:port` and waits up to `limit` for the response. With
@@ -218,9 +204,10 @@ impl Peers {
         limit: Duration,
     ) -> Result<(PeerIdentity, Bytes), CallError> {
         let until = Instant::now() + limit;
-        let slot = self.slot(SlotKey { host: host.to_owned(), port, lane })?;
+        let storage = expected.filter(|_| connect::is_name(host));
+        let slot = self.slot(SlotKey { host: host.to_owned(), port, lane, storage })?;
         let late = || CallError::NotSent(format!("{host}:{port}: connection timed out"));
-        let live = timeout_at(until, self.live(&slot, host, port, lane));
+        let live = timeout_at(until, self.live(&slot, host, port, expected, lane));
         let live = live.await.map_err(|_elapsed| late())??;
         if let Some(expected) = expected.filter(|expected| *expected != live.peer.storage) {
             let there = live.peer;
@@ -248,7 +235,8 @@ impl Peers {
         }
     }
 
-    /// Returns the identity of the broker at `host:port`, over a connection of its own.
+    /// Returns the identity of the broker at `host:port`, over a connection of its own. It
+    /// dials no other address.
     pub async fn greet(&self, host: &str, port: u16) -> Result<PeerIdentity, GreetError> {
         match self.open(self.me(), host, port, Lane::Control).await {
             Ok(opened) => Ok(opened.peer),
@@ -267,24 +255,6 @@ impl Peers {
         })
     }
 
-    /// Tries a new connection to a broker, with the certificates in use or with `other` ones.
-    ///
-    /// # Errors
-    /// Why it has failed.
-    pub async fn probe(&self, node: &Node, other: Option<&PeerTls>) -> Result<(), Unreached> {
-        let at = &node.addresses.peer;
-        let tls = other.or(self.tls.as_deref());
-        // The end of a connection for heartbeats would look like the end of this process.
-        let connecting =
-            connect(self.me(), Arc::clone(&self.budget), tls, &at.host, at.port, Lane::Copy);
-        let opened =
-            timeout(CONNECT_MAX, Box::pin(connecting)).await.unwrap_or(Err(ConnectError::Late));
-        opened.map(drop).map_err(|why| Unreached {
-            is_revoked: walrus_tls::failure_in(&why).is_some_and(|tls| tls.is_revoked()),
-            text: format!("{}:{}: {why}", at.host, at.port),
-        })
-    }
-
     fn slot(&self, key: SlotKey) -> Result<Arc<Slot>, CallError> {
         let mut slots = self.slots.lock();
         if slots.len() >= CONNECTIONS_MAX && !slots.contains_key(&key) {
@@ -300,6 +270,7 @@ impl Peers {
         slot: &'a Slot,
         host: &'a str,
         port: u16,
+        expected: Option<StorageId>,
         lane: Lane,
     ) -> BoxFuture<'a, Result<Arc<Live>, CallError>> {
         Box::pin(async move {
@@ -319,7 +290,10 @@ impl Peers {
             // A heartbeat waits only 100 ms. A slower connection attempt continues in the
             // background, for the next request.
             let connecting = tokio::spawn(async move {
-                let opened = peers.open(me, &at, port, lane).await?;
+                let opened = match expected {
+                    Some(storage) => peers.open_to(me, (&at, port), storage, lane).await?,
+                    None => peers.open(me, &at, port, lane).await?,
+                };
                 debug!(host = at, port, peer = %opened.peer.node, ?lane, "connected to a broker");
                 let locality = peers.racks.locality_of(opened.peer.node);
                 let started = Arc::new(Live::start(me, opened, locality));
@@ -327,28 +301,6 @@ impl Peers {
             });
             let connected = connecting.await.map_err(|why| not_sent(&why))?;
             connected.map_err(|why| not_sent(&why))
-        })
-    }
-
-    /// Connects to `host:port` and introduces this broker as `me`.
-    pub(super) fn open<'a>(
-        &'a self,
-        me: PeerIdentity,
-        host: &'a str,
-        port: u16,
-        lane: Lane,
-    ) -> BoxFuture<'a, Result<Opened, ConnectError>> {
-        Box::pin(async move {
-            let budget = Arc::clone(&self.budget);
-            let connecting = connect(me, budget, self.tls.as_deref(), host, port, lane);
-            let opened =
-                timeout(CONNECT_MAX, connecting).await.unwrap_or(Err(ConnectError::Late))?;
-            let needs = FeatureLevel(self.needs.load(Ordering::Relaxed));
-            if opened.peer.level < needs {
-                return Err(HelloRefusal::old_program(&opened.peer, needs).into());
-            }
-            self.note(opened.peer);
-            Ok(opened)
         })
     }
 }
@@ -371,14 +323,6 @@ impl Transport for Peers {
     }
 }
 
-/// Why [`Peers::probe`] has failed.
-#[derive(Debug)]
-pub struct Unreached {
-    pub text: String,
-    /// This broker refuses the other's certificate on purpose.
-    pub is_revoked: bool,
-}
-
 /// Why a broker could not be identified.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GreetError {
@@ -388,70 +332,6 @@ pub enum GreetError {
     /// The broker refused the connection.
     #[error("{0}")]
     SentAway(HelloRefusal),
-}
-
-#[derive(Debug, thiserror::Error)]
-pub(super) enum ConnectError {
-    #[error("{0}")]
-    Io(#[from] io::Error),
-    #[error("no handshake response within {CONNECT_MAX:?}")]
-    Late,
-    #[error("{0}")]
-    Refused(#[from] HelloRefusal),
-    #[error("not a broker's peer port: {0}")]
-    NoPeer(String),
-}
-
-/// A connection after the handshake.
-#[derive(Debug)]
-pub(super) struct Opened {
-    pub(super) peer: PeerIdentity,
-    pub(super) reader: PeerReader,
-    pub(super) half: WriteHalf,
-    /// Shows whether the other side has closed the connection.
-    pub(super) socket: CloseWatch,
-}
-
-async fn connect(
-    me: PeerIdentity,
-    budget: Arc<Semaphore>,
-    tls: Option<&PeerTls>,
-    host: &str,
-    port: u16,
-    lane: Lane,
-) -> Result<Opened, ConnectError> {
-    let dial = || async move {
-        let stream = walrus_tls::dial((host, port)).await?;
-        frame::prepare(&stream)?;
-        io::Result::Ok(stream)
-    };
-    let stream = match tls {
-        Some(tls) => tls.connect(dial().await?, dial()).await?,
-        None => dial().await?.into(),
-    };
-    let socket = stream.tcp().watch_close()?;
-    let (read_half, mut half) = stream.into_split();
-    let hello = Hello { protocol: PROTOCOL, from: me, lane }.encode();
-    let mut first = vec![Outgoing::new(Kind::Hello, 0, None, hello)];
-    frame::write_frames(&mut half, &mut first, |_bytes| {}).await?;
-    let mut reader = PeerReader::new(read_half, budget);
-    let no_peer = |why: &dyn std::fmt::Display| ConnectError::NoPeer(why.to_string());
-    let gone = || ConnectError::NoPeer("it closed the connection".into());
-    let answer = reader.next().await.map_err(|why| {
-        // With TLS 1.3 the refusal of this broker's certificate arrives only now.
-        walrus_tls::failure_in(&why)
-            .map_or_else(|| no_peer(&why), |tls| ConnectError::Io(tls.into()))
-    });
-    let answer = answer?.ok_or_else(gone)?;
-    if answer.kind != Kind::Welcome {
-        return Err(no_peer(&format!(
-            "received {:?} instead of a handshake response",
-            answer.kind
-        )));
-    }
-    let peer = hello::decode_welcome(&answer.body).map_err(|why| no_peer(&why))??;
-    reader.greeted(lane);
-    Ok(Opened { peer, reader, half, socket })
 }
 
 fn deliver(waiting: &Waiting, frame: Incoming) {
@@ -488,7 +368,7 @@ impl Drop for Turn {
 impl Live {
     fn start(
         said: PeerIdentity,
-        Opened { peer, mut reader, half, socket: _ }: Opened,
+        Opened { peer, mut reader, half, .. }: Opened,
         locality: Arc<SharedLocality>,
     ) -> Self {
         let (queue, frames) = mpsc::channel(QUEUE_MAX);

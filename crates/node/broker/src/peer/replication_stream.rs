@@ -148,7 +148,11 @@ enum Lost {
 impl Lost {
     /// Whether an operator has to fix it.
     fn is_for_a_person(&self) -> bool {
-        matches!(self, Self::NotMade(ConnectError::Refused(_)) | Self::Other { .. })
+        matches!(
+            self,
+            Self::NotMade(ConnectError::Refused(_) | ConnectError::Other { .. })
+                | Self::Other { .. }
+        )
     }
 }
 
@@ -357,8 +361,9 @@ impl ReplicationStreams {
     ) -> Lost {
         let mut named = self.peers.watch_me();
         let me = *named.borrow_and_update();
-        let opened = self.peers.open(me, &peer.host, peer.port, Lane::Append).await;
-        let Opened { peer: there, mut reader, mut half, socket } = match opened {
+        let opened =
+            self.peers.open_to(me, (&peer.host, peer.port), peer.storage, Lane::Append).await;
+        let Opened { peer: there, mut reader, mut half, socket, .. } = match opened {
             Ok(opened) => opened,
             Err(why) => return why.into(),
         };

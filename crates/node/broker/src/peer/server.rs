@@ -1,6 +1,12 @@
 //! The server side of the peer port.
 
-use std::{io, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
+use std::{
+    io,
+    net::{IpAddr, SocketAddr},
+    pin::pin,
+    sync::Arc,
+    time::Duration,
+};
 
 use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
@@ -42,6 +48,9 @@ pub const REPLY_BYTES_MAX: usize = 16 << 20;
 pub trait PeerHandler: Send + Sync + 'static {
     /// Accepts or refuses a connection.
     fn welcome(&self, hello: &Hello) -> Welcome;
+
+    /// A connection from this address was accepted. [`PeerHandler::ended`] follows.
+    fn accepted(&self, _from: PeerIdentity, _lane: Lane, _address: IpAddr) {}
 
     fn answer(
         &self,
@@ -239,6 +248,7 @@ async fn serve(
     let mut written = None;
     if let Some(Hello { from, lane, .. }) = greet(&mut reader, &queue, address, &*handler).await {
         reader.greeted(lane);
+        handler.accepted(from, lane, address.ip());
         let _said = ReportEnded { handler: Arc::clone(&handler), from, lane };
         let answering = pin!(answer_all(&mut reader, &queue, &back, from, &handler));
         tokio::select! {

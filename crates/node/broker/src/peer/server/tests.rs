@@ -250,3 +250,61 @@ async fn answers_wait_for_each_other_up_to_a_bound() {
     give();
     assert_eq!(back.take(), None);
 }
+
+const NAME: &str = "first.test";
+const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
+
+async fn ask_by_name(peers: &Peers, port: u16, node: i32, lane: Lane) -> Result<(), CallError> {
+    let expected = Some(identity(node).storage);
+    peers.ask((NAME, port), expected, (lane, Subject::Raft), "x".into(), SOON).await.map(drop)
+}
+
+#[tokio::test]
+async fn the_address_that_last_worked_is_dialled_when_the_name_fails_hangs_or_leads_elsewhere() {
+    let (port, _tasks) = server().await;
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let failure = Err(Arc::new(io::Error::other("no DNS server")));
+    for found in [Some(failure), None, Some(Ok(vec![silent.local_addr().unwrap()]))] {
+        let peers = Peers::new(identity(2));
+        let name = peers.routes.pretend(NAME, port, Some(Ok(vec![SocketAddr::new(HERE, port)])));
+        ask_by_name(&peers, port, 1, Lane::Control).await.unwrap();
+        name.send_replace(found);
+        ask_by_name(&peers, port, 1, Lane::Copy).await.unwrap();
+        assert!(peers.greet(NAME, port).await.is_err(), "a greeting has no fallback");
+    }
+}
+
+#[tokio::test]
+async fn a_broker_is_dialled_where_it_connects_from_also_by_an_attempt_in_progress() {
+    let (port, _tasks) = server().await;
+    let peers = Peers::new(identity(2));
+    let _hangs = peers.routes.pretend(NAME, port, None);
+    let connects = async {
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        peers.routes.accepted(&identity(1), Lane::Copy, HERE);
+    };
+    let (asked, ()) = tokio::join!(ask_by_name(&peers, port, 1, Lane::Control), connects);
+    assert_eq!(asked, Ok(()));
+}
+
+#[tokio::test]
+async fn a_fallback_that_leads_to_another_broker_is_not_used() {
+    let (port, _tasks) = server().await;
+    let peers = Peers::new(identity(2));
+    let failure = Err(Arc::new(io::Error::other("no DNS server")));
+    let _fails = peers.routes.pretend(NAME, port, Some(failure));
+    peers.routes.accepted(&identity(3), Lane::Copy, HERE);
+    let why = ask_by_name(&peers, port, 3, Lane::Control).await.unwrap_err().to_string();
+    assert!(why.contains("no DNS server"), "{why}");
+}
+
+#[tokio::test]
+async fn a_process_is_not_gone_because_its_name_leads_to_a_closed_port() {
+    let (port, _tasks) = server().await;
+    let closed = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
+    let peers = Peers::new(identity(2));
+    let name = peers.routes.pretend(NAME, port, Some(Ok(vec![SocketAddr::new(HERE, port)])));
+    ask_by_name(&peers, port, 1, Lane::Control).await.unwrap();
+    name.send_replace(Some(Ok(vec![closed])));
+    assert!(!peers.is_refused(NAME, port).await);
+}
