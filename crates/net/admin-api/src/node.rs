@@ -133,6 +133,7 @@ crate::names::names! {
         ProcessGone = "process_gone",
         Silent = "silent",
         FlushHangs = "flush_hangs",
+        Unreachable = "unreachable",
     }
 }
 

@@ -44,6 +44,8 @@ pub struct NodeReports {
     pub silent: BTreeMap<NodeId, u64>,
     /// Brokers that a broker cannot reach.
     pub unreachable: BTreeMap<NodeId, Vec<NodeId>>,
+    /// Brokers to which most others cannot open a new connection.
+    pub undialable: BTreeSet<NodeId>,
     pub full_disks: BTreeSet<NodeId>,
     /// Brokers with a slower disk than the others. Only the controller knows them.
     pub slow_disks: BTreeSet<NodeId>,
@@ -66,6 +68,7 @@ pub fn nodes(metadata: &Metadata, heard: &NodeReports, now: TimestampMs) -> Node
             silent_ms: heard.silent.get(id).copied(),
             disk_full: heard.full_disks.contains(id),
             disk_slow: heard.slow_disks.contains(id),
+            is_unreachable: heard.undialable.contains(id),
             leaders_drained: node.has_leaders_drained(),
             is_vacated: false,
             fullness,
@@ -152,7 +155,7 @@ mod tests {
             unreachable: BTreeMap::from([(NodeId(1), vec![NodeId(3)])]),
             full_disks: BTreeSet::from([NodeId(2)]),
             slow_disks: BTreeSet::from([NodeId(1)]),
-            loads: Loads::new(),
+            ..NodeReports::default()
         };
         let nodes = nodes(&metadata, &heard, fake::NOW);
         let seen: Vec<_> = nodes

@@ -58,6 +58,13 @@ fn fenced(node: &Node) -> Finding {
                  when the flush ends"
             ),
         ),
+        Some(FenceCause::Unreachable) => (
+            "it led partitions while other nodes could not connect to it",
+            format!(
+                "check where {} leads, and the firewall of {id}; it joins again by itself",
+                node.addresses.peer
+            ),
+        ),
         Some(FenceCause::ProcessGone) => ("its process has stopped", start(&[id])),
         Some(FenceCause::Silent) => (
             "it stopped sending heartbeats: it hangs, is cut off, or its machine is down",

@@ -3,7 +3,7 @@
 use walrus_admin_api::{
     bucket::UnreadableSegment,
     disk::{DiskState, NodeDisk},
-    finding::{Finding, FindingCode, critical, note, warning},
+    finding::{Finding, FindingCode, count, critical, note, warning},
     in_shell,
     topic::listed,
 };
@@ -28,6 +28,21 @@ pub fn peers_unreachable(id: NodeId, others: &[(NodeId, &str)]) -> Option<Findin
     let next = "restart no node before this is solved; check the network between the peer ports, \
                 and peer.pem and node-ca.pem of these nodes";
     Some(warning(FindingCode::PeerUnreachable, id, what).next(next))
+}
+
+/// A node to which most others cannot open a connection, with the partitions that it leads.
+pub fn unreachable(id: NodeId, address: &str, leads: u32) -> Finding {
+    const CODE: FindingCode = FindingCode::PeerUnreachable;
+    let what = format!("most nodes cannot connect to {id} at {address}");
+    let next = format!(
+        "check where {address} leads, and the firewall and peer.pem of {id}; it gets leaders again \
+         30 s after connections work"
+    );
+    if leads == 0 {
+        return warning(CODE, id, format!("{what}, so other nodes lead in its place")).next(next);
+    }
+    critical(CODE, id, format!("{what}, and it still leads {}", count(leads, "partition")))
+        .next(next)
 }
 
 /// Segments that cannot be read from the bucket. `all` has the worst one first.

@@ -62,7 +62,7 @@ pub async fn run(broker: Arc<Broker>) {
     hand_over(&broker).await;
 }
 
-/// Transfers leadership of the metadata quorum to the voter with the least lag.
+/// Transfers leadership of the metadata quorum to the reachable voter with the least lag.
 async fn hand_over(broker: &Broker) {
     let group = broker.raft.quorum();
     let me = RaftId::from(broker.identity.storage);
@@ -71,8 +71,10 @@ async fn hand_over(broker: &Broker) {
     }
     let members = group.members();
     let successors = members.iter().filter(|member| member.votes && member.id != me);
-    let Some(successor) = successors.min_by_key(|member| member.lag_entries.unwrap_or(u64::MAX))
-    else {
+    let undialable = broker.controller.node_reports().undialable;
+    let Some(successor) = successors.min_by_key(|member| {
+        (undialable.contains(&member.peer.node), member.lag_entries.unwrap_or(u64::MAX))
+    }) else {
         return;
     };
     let mut leadership = broker.raft.leadership();
@@ -156,6 +158,7 @@ impl Cluster for BrokerCluster {
             FenceReason::ProcessGone => FenceCause::ProcessGone,
             FenceReason::Silent { .. } => FenceCause::Silent,
             FenceReason::StuckFlush { .. } => FenceCause::FlushHangs,
+            FenceReason::Unreachable => FenceCause::Unreachable,
         };
         let note = journal::Value {
             of: journal::Subject::Fence(node, broker_epoch),
@@ -234,6 +237,10 @@ impl Cluster for BrokerCluster {
         self.0.peers.is_refused(&at.host, at.port).await
     }
 
+    fn has_connection_from(&self, storage: StorageId) -> bool {
+        self.0.peers.routes.has_control_connection(storage)
+    }
+
     async fn beat(&self, leader: RaftId) -> Result<BeatReply, PeerError> {
         let broker = &self.0;
         let stats = broker.store.stats();
@@ -252,6 +259,7 @@ impl Cluster for BrokerCluster {
             is_leaving: broker.controller.is_leaving(),
             disk_full: broker.controller.disk_is_full(stats.room_bytes, reserve, now),
             wall_clock: Some(broker.clock.known()),
+            dials: broker.controller.dials(),
         };
         let lag = broker.controller.tell_lag(now, || {
             broker.partitions().all().iter().filter_map(|partition| partition.laggards()).collect()

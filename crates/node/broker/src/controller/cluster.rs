@@ -9,7 +9,7 @@ use walrus_controller::seal::Report;
 use walrus_metadata::{Address, Command, Metadata, Reply, Topic, quorum::MembershipChange};
 use walrus_raft::{LeaderAndTerm, MembershipError, ProposeError, RaftId};
 use walrus_replication::{Held, ReplicaId, UptimeMs, Writer};
-use walrus_types::{NodeId, Offset, SegmentId, TimestampMs};
+use walrus_types::{NodeId, Offset, SegmentId, StorageId, TimestampMs};
 
 use crate::{
     controller::messages::{BeatReply, Orders},
@@ -100,6 +100,9 @@ pub(crate) trait Cluster: Send + Sync + 'static {
 
     /// Whether the peer port refuses connections: the process is gone.
     fn is_refused(&self, at: Address) -> impl Future<Output = bool> + Send;
+
+    /// Whether the broker with this disk has a connection to this one for its heartbeats.
+    fn has_connection_from(&self, storage: StorageId) -> bool;
 
     /// Sends a heartbeat to the leader of the metadata quorum.
     fn beat(&self, leader: RaftId) -> impl Future<Output = Result<BeatReply, PeerError>> + Send;

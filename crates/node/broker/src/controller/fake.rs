@@ -296,7 +296,12 @@ impl Cluster for Fake {
             full_disks: vec![],
             clock: None,
             loads: [].into(),
+            undialable: vec![],
         })
+    }
+
+    fn has_connection_from(&self, _storage: walrus_types::StorageId) -> bool {
+        false
     }
 
     fn beat_answered(&self, sent: UptimeMs, reply: &BeatReply) {

@@ -61,6 +61,10 @@ pub struct BeatReply {
     /// Follows [`ReplyFacts`] with [`Feature::BeatLoads`].
     #[serde(skip)]
     pub loads: Loads,
+    /// Brokers to which most others cannot open a new connection. Follows the loads with
+    /// [`Feature::BeatDials`].
+    #[serde(skip)]
+    pub undialable: Vec<NodeId>,
 }
 
 /// Follows a heartbeat with [`Feature::BeatDisksAndClocks`].
@@ -82,12 +86,13 @@ impl BeatRequest {
     pub fn encode(&self, to: FeatureLevel) -> Bytes {
         let Heartbeat { disk_full, wall_clock, .. } = self.beat;
         let facts = BeatFacts { disk_full, wall_clock };
-        encode_with(self, &facts, &self.load, to)
+        encode_with(self, &facts, &self.load, &self.beat.dials, to)
     }
 
     /// Decodes a heartbeat of a broker with that feature level.
     pub fn decode(bytes: &[u8], from: FeatureLevel) -> Result<Self, PeerError> {
-        let (mut request, facts, load) = decode_with::<Self, BeatFacts, _>(bytes, from)?;
+        let (mut request, facts, load, dials) = decode_with::<Self, BeatFacts, _, _>(bytes, from)?;
+        request.beat.dials = dials;
         (request.beat.disk_full, request.beat.wall_clock) = (facts.disk_full, facts.wall_clock);
         Ok(Self { load, ..request })
     }
@@ -97,14 +102,14 @@ impl BeatReply {
     /// Encodes for a broker with that feature level.
     pub fn encode(&self, to: FeatureLevel) -> Bytes {
         let facts = ReplyFacts { full_disks: self.full_disks.clone(), clock: self.clock };
-        encode_with(self, &facts, &self.loads, to)
+        encode_with(self, &facts, &self.loads, &self.undialable, to)
     }
 
     /// Decodes a reply of a controller with that feature level.
     pub fn decode(bytes: &[u8], from: FeatureLevel) -> Result<Self, PeerError> {
-        let (reply, ReplyFacts { full_disks, clock }, loads) =
-            decode_with::<Self, _, _>(bytes, from)?;
-        Ok(Self { full_disks, clock, loads, ..reply })
+        let (reply, ReplyFacts { full_disks, clock }, loads, undialable) =
+            decode_with::<Self, _, _, _>(bytes, from)?;
+        Ok(Self { full_disks, clock, loads, undialable, ..reply })
     }
 }
 
@@ -113,9 +118,12 @@ fn encode_with(
     message: &impl Serialize,
     facts: &impl Serialize,
     loads: &impl Serialize,
+    dials: &impl Serialize,
     to: FeatureLevel,
 ) -> Bytes {
-    if to.knows(Feature::BeatLoads) {
+    if to.knows(Feature::BeatDials) {
+        encode(&(message, facts, loads, dials))
+    } else if to.knows(Feature::BeatLoads) {
         encode(&(message, facts, loads))
     } else if to.knows(Feature::BeatDisksAndClocks) {
         encode(&(message, facts))
@@ -124,18 +132,21 @@ fn encode_with(
     }
 }
 
-fn decode_with<T, F, L>(bytes: &[u8], from: FeatureLevel) -> Result<(T, F, L), PeerError>
+fn decode_with<T, F, L, D>(bytes: &[u8], from: FeatureLevel) -> Result<(T, F, L, D), PeerError>
 where
     T: DeserializeOwned,
     F: DeserializeOwned + Default,
     L: DeserializeOwned + Default,
+    D: DeserializeOwned + Default,
 {
-    if from.knows(Feature::BeatLoads) {
+    if from.knows(Feature::BeatDials) {
         decode(bytes)
+    } else if from.knows(Feature::BeatLoads) {
+        decode(bytes).map(|(message, facts, loads)| (message, facts, loads, D::default()))
     } else if from.knows(Feature::BeatDisksAndClocks) {
-        decode(bytes).map(|(message, facts)| (message, facts, L::default()))
+        decode(bytes).map(|(message, facts)| (message, facts, L::default(), D::default()))
     } else {
-        decode(bytes).map(|message| (message, F::default(), L::default()))
+        decode(bytes).map(|message| (message, F::default(), L::default(), D::default()))
     }
 }
 
@@ -174,6 +185,7 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, PeerError> {
 
 #[cfg(test)]
 mod tests {
+    use walrus_controller::liveness::Dial;
     use walrus_replication::isr::{Edition, OutOfSync};
     use walrus_types::BrokerEpoch;
 
@@ -197,6 +209,7 @@ mod tests {
             is_leaving: true,
             disk_full: true,
             wall_clock: Some(TimestampMs(64)),
+            dials: Some(vec![Dial { node: NodeId(3), broker_epoch: BrokerEpoch(1), works: false }]),
         };
         let lag = LagReport { version: 4, list: Some(laggards()), edition: edition() };
         BeatRequest {
@@ -221,6 +234,7 @@ mod tests {
             full_disks: vec![NodeId(2)],
             clock: Some(TimestampMs(65)),
             loads: [(NodeId(2), (Fullness::Tight, 7))].into(),
+            undialable: vec![NodeId(3)],
         }
     }
 
@@ -245,22 +259,38 @@ mod tests {
         assert_eq!(request().encode(first), released::REQUEST);
         let mut plain = request();
         plain.load = None;
+        plain.beat.dials = None;
         let second = [released::REQUEST, &[1, 1, 128, 1]].concat();
         assert_eq!(request().encode(FeatureLevel(2)), second);
         assert_eq!(BeatRequest::decode(&second, FeatureLevel(2)), Ok(plain.clone()));
         (plain.beat.disk_full, plain.beat.wall_clock) = (false, None);
         assert_eq!(BeatRequest::decode(released::REQUEST, first), Ok(plain));
         assert_eq!(reply().encode(first), released::REPLY);
-        let plain = BeatReply { full_disks: vec![], clock: None, loads: Loads::new(), ..reply() };
+        let plain = BeatReply {
+            full_disks: vec![],
+            clock: None,
+            loads: Loads::new(),
+            undialable: vec![],
+            ..reply()
+        };
         assert_eq!(BeatReply::decode(released::REPLY, first), Ok(plain));
     }
 
     #[test]
+    fn a_node_of_level_3_gets_no_dials() {
+        let third = FeatureLevel(3);
+        let facts = BeatFacts { disk_full: true, wall_clock: Some(TimestampMs(64)) };
+        assert_eq!(request().encode(third), encode(&(request(), facts, request().load)));
+        let facts = ReplyFacts { full_disks: reply().full_disks, clock: reply().clock };
+        assert_eq!(reply().encode(third), encode(&(reply(), facts, reply().loads)));
+    }
+
+    #[test]
     fn a_message_comes_back_as_it_went_and_no_part_of_it_does() {
-        let newest = Feature::BeatLoads.since();
+        let newest = Feature::BeatDials.since();
         assert_eq!(BeatRequest::decode(&request().encode(newest), newest), Ok(request()));
         assert_eq!(BeatReply::decode(&reply().encode(newest), newest), Ok(reply()));
-        for level in [FeatureLevel::FIRST, FeatureLevel(2), newest] {
+        for level in [FeatureLevel::FIRST, FeatureLevel(2), FeatureLevel(3), newest] {
             no_part_is_read(&request().encode(level), |bytes| BeatRequest::decode(bytes, level));
             no_part_is_read(&reply().encode(level), |bytes| BeatReply::decode(bytes, level));
         }

@@ -6,6 +6,7 @@
 mod disks;
 mod failures;
 mod loads;
+mod reach;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -23,7 +24,7 @@ use tokio::{
     time::timeout,
 };
 use walrus_controller::{
-    liveness::{Answer, DiskRoom, Fence, Watch},
+    liveness::{Answer, Dial, DiskRoom, Fence, Reach, Resignation, Watch},
     placement::Nodes,
     seal::{Blocked, UnsafePlan, UnsafeRefusal},
 };
@@ -78,6 +79,9 @@ pub struct ControllerState {
     leaves: AtomicBool,
     /// The controller's term, and when it next gets a report of the load.
     report_due: Mutex<(u64, UptimeMs)>,
+    /// What the attempts of this broker to open new connections have shown.
+    dials: Mutex<Option<Vec<Dial>>>,
+    resignation: Mutex<Resignation>,
 }
 
 /// A confirmed plan; `answer` reports whether it is carried out.
@@ -108,6 +112,8 @@ struct ActiveTerm {
     /// When each broker was last found removable. At most one entry for each broker.
     removable: BTreeMap<NodeId, UptimeMs>,
     failures: Failures,
+    /// As of the last tick.
+    reach: Reach,
 }
 
 impl ControllerState {
@@ -126,6 +132,8 @@ impl ControllerState {
             agreed: Mutex::default(),
             leaves: AtomicBool::new(false),
             report_due: Mutex::default(),
+            dials: Mutex::default(),
+            resignation: Mutex::default(),
         })
     }
 
@@ -152,7 +160,8 @@ impl ControllerState {
     pub fn heard(&self, request: BeatRequest, now: UptimeMs) -> BeatReply {
         let BeatRequest { node, beat, lag, load } = request;
         let mut active = self.active.lock();
-        let Some(ActiveTerm { term, watch, board, reported, quorum_until, .. }) = active.as_mut()
+        let Some(ActiveTerm { term, watch, board, reported, quorum_until, reach, .. }) =
+            active.as_mut()
         else {
             return self.no_controller();
         };
@@ -168,8 +177,8 @@ impl ControllerState {
         if let Some(load) = load {
             reported.add(node, load, now);
         }
-        let NodeReports { silent, unreachable, full_disks, slow_disks, loads } =
-            heard(watch, reported, now);
+        let NodeReports { silent, unreachable, undialable, full_disks, slow_disks, loads } =
+            heard(watch, reported, reach, now);
         BeatReply {
             answer,
             term: *term,
@@ -181,6 +190,7 @@ impl ControllerState {
             full_disks: full_disks.iter().chain(&slow_disks).copied().collect(),
             clock: Some(self.clock.known()),
             loads,
+            undialable: undialable.into_iter().collect(),
         }
     }
 
@@ -195,6 +205,7 @@ impl ControllerState {
             full_disks: Vec::new(),
             clock: None,
             loads: BTreeMap::new(),
+            undialable: Vec::new(),
         }
     }
 
@@ -283,7 +294,9 @@ impl ControllerState {
         let full_disks = reply.full_disks.iter().copied().collect();
         let slow_disks = BTreeSet::new();
         let loads = reply.loads.clone();
-        *self.reports.lock() = NodeReports { silent, unreachable, full_disks, slow_disks, loads };
+        let undialable = reply.undialable.iter().copied().collect();
+        *self.reports.lock() =
+            NodeReports { silent, unreachable, undialable, full_disks, slow_disks, loads };
         self.report_to(reply.term);
         let Lag { own, shown } = &mut *self.lag.lock();
         own.acknowledged(reply.lag.version);
@@ -319,8 +332,18 @@ impl ControllerState {
         let quorum_until = UptimeMs(0);
         let removable = BTreeMap::new();
         let failures = Failures::default();
-        *self.active.lock() =
-            Some(ActiveTerm { term, watch, board, reported, quorum_until, removable, failures });
+        let reach = Reach::default();
+        self.resignation.lock().begin_term();
+        *self.active.lock() = Some(ActiveTerm {
+            term,
+            watch,
+            board,
+            reported,
+            quorum_until,
+            removable,
+            failures,
+            reach,
+        });
     }
 
     /// A majority of voters has answered: until then there is no other controller.
@@ -415,7 +438,7 @@ impl ControllerState {
         let active = self.active.lock();
         let heard = active
             .as_ref()
-            .map(|term| heard(&term.watch, &term.reported, uptime))
+            .map(|term| heard(&term.watch, &term.reported, &term.reach, uptime))
             .unwrap_or_default();
         drop(active);
         nodes::nodes(metadata, &heard, now)
@@ -441,7 +464,7 @@ impl ControllerState {
 
 /// Collects what heartbeats report. A broker that is about to stop counts as silent, so that it
 /// gets no new partitions to lead.
-fn heard(watch: &Watch, reported: &Reported, now: UptimeMs) -> NodeReports {
+fn heard(watch: &Watch, reported: &Reported, reach: &Reach, now: UptimeMs) -> NodeReports {
     let silent = |node| {
         let leaves = watch.last_beat(node).is_some_and(|beat| beat.is_leaving);
         watch.silent_ms(node, now).or(leaves.then_some(0)).map(|ms| (node, ms))
@@ -454,6 +477,7 @@ fn heard(watch: &Watch, reported: &Reported, now: UptimeMs) -> NodeReports {
     NodeReports {
         silent: watch.nodes().filter_map(silent).collect(),
         unreachable: watch.nodes().filter_map(unreachable).collect(),
+        undialable: reach.unreachable.clone(),
         full_disks: watch.nodes().filter(is_full).collect(),
         slow_disks: watch.slow_disks(now),
         loads: reported.loads(watch.nodes()),

@@ -14,6 +14,7 @@
 
 mod disks;
 mod members;
+mod reach;
 mod upkeep;
 
 use std::{
@@ -28,7 +29,11 @@ use tokio::{
     time::{Instant, MissedTickBehavior, sleep, sleep_until, timeout},
 };
 use tracing::{debug, error, info, warn};
-use walrus_controller::{liveness::Fence, placement::Move, seal::UnsealedSegment};
+use walrus_controller::{
+    liveness::{Fence, Reach},
+    placement::Move,
+    seal::UnsealedSegment,
+};
 use walrus_metadata::{Address, Command, Leader, Metadata, NodeState, Reply};
 use walrus_raft::{LeaderAndTerm, RaftId};
 use walrus_replication::UptimeMs;
@@ -243,6 +248,8 @@ struct ControllerTerm<C> {
     balance_at: Option<UptimeMs>,
     /// Brokers with full or slow disks, at the last check.
     troubled: BTreeSet<NodeId>,
+    /// To which brokers the others can open connections, at the last check.
+    reach: Reach,
     repair: Repair,
     /// The next survey; `None` until the last one and its commands have ended.
     repair_at: Option<UptimeMs>,
@@ -265,6 +272,7 @@ impl<C: Cluster> ControllerTerm<C> {
             balance: Balance::default(),
             balance_at: Some(UptimeMs(now.0 + BALANCE_EACH_MS)),
             troubled: BTreeSet::new(),
+            reach: Reach::default(),
             repair: Repair::default(),
             repair_at: Some(UptimeMs(now.0 + REPAIR_EACH_MS)),
         }
@@ -440,6 +448,7 @@ impl<C: Cluster> ControllerTerm<C> {
             self.fence(fence);
         }
         self.look_at_disks(now);
+        self.look_at_reach(now);
         self.look_at_members(now);
         let fails_over = self.sealing.values().any(|began| now.since(*began) < SEAL_WAIT_MS);
         if self.balance_at.is_some_and(|at| now >= at) && !fails_over {

@@ -20,10 +20,10 @@ impl ControllerState {
     /// Brokers that should not lead partitions, because their disks are full or slow.
     pub fn troubled_disks(&self, now: UptimeMs) -> BTreeSet<NodeId> {
         let active = self.active.lock();
-        let Some(ActiveTerm { watch, reported, .. }) = active.as_ref() else {
+        let Some(ActiveTerm { watch, reported, reach, .. }) = active.as_ref() else {
             return BTreeSet::new();
         };
-        let NodeReports { full_disks, slow_disks, .. } = heard(watch, reported, now);
+        let NodeReports { full_disks, slow_disks, .. } = heard(watch, reported, reach, now);
         full_disks.iter().chain(&slow_disks).copied().collect()
     }
 

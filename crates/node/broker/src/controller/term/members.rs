@@ -28,6 +28,15 @@ impl<C: Cluster> ControllerTerm<C> {
         let Some(change) = quorum::next_change(&members, me.storage, &self.metadata()) else {
             return;
         };
+        // A chosen voter that others cannot reach would hand the role back at once.
+        if let MembershipChange::HandOver(to) = change
+            && !self.metadata().disk_is_removed(me.storage)
+            && self.metadata().node_of(to).is_some_and(|node| {
+                self.state.cannot_dial(node) || self.reach.unreachable.contains(&node)
+            })
+        {
+            return;
+        }
         if let MembershipChange::Expel(member) = change {
             // If it joins again, it gets the whole time again.
             self.joining.remove(&member);

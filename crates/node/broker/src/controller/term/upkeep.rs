@@ -32,6 +32,7 @@ impl<C: Cluster> ControllerTerm<C> {
         }
         self.balance_at = None;
         let nodes = self.state.nodes(&metadata, now, self.cluster.now());
+        let nodes = nodes.with_waiting(&self.reach.unproven);
         let cluster = Arc::clone(&self.cluster);
         let terms = move |topic: &_| cluster.terms_of(topic);
         let plan = self.balance.look(metadata, nodes, self.state.partition_loads(), terms, now);
