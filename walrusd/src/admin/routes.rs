@@ -12,9 +12,9 @@ use axum::{
 };
 use serde_json::json;
 use walrus_admin_api::{ApiError, Code};
-use walrus_host::{PerProcess, spawn_blocking};
+use walrus_host::spawn_blocking;
 use walrus_operator::{
-    impact, lag,
+    gate, lag,
     metrics::{self, Format, NodeFacts},
 };
 
@@ -70,30 +70,22 @@ async fn readyz(Extract(sources): Extract<Sources>) -> Response {
     response(code, &state)
 }
 
-/// 503 while this node must not stop. A stop hook has no login, so the response names nothing.
+/// 503 while this node must not stop; 200 takes the stop lock. A stop hook has no login, so the
+/// response names nothing.
 async fn stopz(
     Extract(sources): Extract<Sources>,
     ConnectInfo(caller): ConnectInfo<Caller>,
 ) -> Response {
-    /// Each check reads all chains.
-    static ONE_AT_A_TIME: PerProcess<tokio::sync::Mutex<()>> =
-        PerProcess::new(tokio::sync::Mutex::default);
     if !caller.address.ip().to_canonical().is_loopback() {
         let error =
             ApiError::new(Code::Forbidden, "only programs on the machine of the node may ask this");
         return v1::refusal(error.hint("use walrusctl impact"), Vec::new());
     }
-    let _turn = ONE_AT_A_TIME.lock().await;
-    let is_needed = match sources.operator.get().and_then(Weak::upgrade) {
-        Some(operator) if matches!(sources.state(), State::Ready) => {
-            impact::is_needed(&operator).await
-        }
-        _ => false,
-    };
-    let (code, state) = if is_needed {
-        (StatusCode::SERVICE_UNAVAILABLE, "needed")
-    } else {
+    let operator = sources.operator.get().and_then(Weak::upgrade);
+    let (code, state) = if gate::may_stop(operator.as_ref(), &sources.state()).await {
         (StatusCode::OK, "may_stop")
+    } else {
+        (StatusCode::SERVICE_UNAVAILABLE, "needed")
     };
     (code, Json(json!({ "state": state }))).into_response()
 }

@@ -20,4 +20,11 @@ pub struct NodeImpact {
     pub notes: Vec<String>,
 }
 
+impl NodeImpact {
+    /// Why it is not safe to stop the nodes, in one line.
+    pub fn reasons(&self) -> String {
+        [&self.stops[..], &self.risks[..]].concat().join("; ")
+    }
+}
+
 kind!(NodeImpact, "NodeImpact");

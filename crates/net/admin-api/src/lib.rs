@@ -23,6 +23,7 @@ pub mod event;
 pub mod fault;
 pub mod features;
 pub mod finding;
+pub mod gate;
 pub mod gc;
 pub mod group;
 pub mod health;

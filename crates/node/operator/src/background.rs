@@ -25,6 +25,7 @@ pub fn start(operator: &Arc<Operator>) {
     tasks.spawn("history", crate::history::run(Arc::clone(operator)));
     tasks.spawn("limits", crate::limits::run(Arc::clone(operator)));
     tasks.spawn("other nodes", Arc::clone(&operator.reach).run(Arc::clone(&operator.broker)));
+    tasks.spawn("stop gate", crate::gate::run(Arc::clone(operator)));
     tasks.spawn("tests of nodes", crate::probes::run(Arc::clone(operator)));
     tasks.spawn("samples of the bucket", crate::bucket::sample::run(Arc::clone(&operator.broker)));
     tasks.spawn("segments of lost disks", crate::cuts::disks::run(Arc::clone(operator)));

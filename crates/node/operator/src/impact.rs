@@ -25,6 +25,8 @@ struct Outage {
     gone: BTreeSet<NodeId>,
     /// The nodes that are fenced, are stopping, or do not respond now.
     down: BTreeSet<NodeId>,
+    /// The nodes that have the stop lock, and so may be down at any moment.
+    locked: BTreeSet<NodeId>,
     voters: Vec<NodeId>,
     /// Topics with the replication factor 1 may stop.
     accepts_unreplicated: bool,
@@ -59,44 +61,29 @@ pub async fn of(
     let mut down: BTreeSet<NodeId> = fenced.map(|(id, _)| *id).collect();
     down.extend(stats.missing.iter().map(|missing| missing.node));
     for reported in stats.received {
-        if let Some(status) = reported.status
-            && status.state != ProcessState::Ready
-            && let Some(identity) = status.identity
-        {
+        let Some(status) = reported.status else { continue };
+        let Some(identity) = status.identity else { continue };
+        // A node that has restarted since its report has no lock any more, and may not serve yet.
+        let known = metadata.node(identity.node);
+        let has_restarted = known.is_some_and(|node| node.broker_epoch != identity.incarnation);
+        if status.state != ProcessState::Ready || has_restarted {
             down.insert(identity.node);
         }
     }
+    let locked = metadata.stop_locks(operator.broker.clock.now()).collect();
     let members = operator.broker.raft.quorum().members();
     let voters =
         members.iter().filter(|member| member.votes).map(|member| member.peer.node).collect();
-    let outage = Outage { gone, down, voters, accepts_unreplicated };
+    let outage = Outage { gone, down, locked, voters, accepts_unreplicated };
     let operator = Arc::clone(operator);
     spawn_blocking(move || outage.judge(&metadata, |topic| min_insync(&operator, topic)))
         .await
         .map_err(|why| broken_off(&why))
 }
 
-/// Whether this node should wait before it stops. Not for what waiting cannot change: topics with
-/// one replica, and a cluster of fewer than three nodes.
-pub async fn is_needed(operator: &Arc<Operator>) -> bool {
-    let members = operator
-        .broker
-        .metadata()
-        .nodes()
-        .iter()
-        .filter(|(_, node)| node.state != NodeState::Removed)
-        .count();
-    if members < 3 {
-        return false;
-    }
-    let this_node = BTreeSet::from([operator.broker.identity.node]);
-    let impact = of(operator, this_node, true).await;
-    !impact.is_ok_and(|impact| impact.safe)
-}
-
 impl Outage {
     fn stays(&self, node: NodeId) -> bool {
-        !self.gone.contains(&node) && !self.down.contains(&node)
+        !self.gone.contains(&node) && !self.down.contains(&node) && !self.locked.contains(&node)
     }
 
     fn judge(&self, metadata: &Metadata, min_insync: impl Fn(&Arc<Topic>) -> usize) -> NodeImpact {
@@ -113,6 +100,11 @@ impl Outage {
         impact
             .risks
             .extend(self.down.difference(&self.gone).map(|node| format!("{node} is down already")));
+        for node in self.locked.difference(&self.gone) {
+            if !self.down.contains(node) {
+                impact.risks.push(format!("{node} has the stop lock"));
+            }
+        }
         let active = metadata
             .nodes()
             .iter()

@@ -6,7 +6,9 @@
 use std::sync::Arc;
 
 use walrus_admin_api::{
+    ApiError,
     definition::SettingList,
+    gate::GateAnswer,
     rejection::RejectionList,
     snapshot::NodeStats,
     topic::TopicStatus,
@@ -25,6 +27,7 @@ use crate::{
     cuts,
     definition::{self, GetSettings},
     edits::keys::{self, Sample, SampleKeys},
+    gate::{self, AskGate},
     lag::{
         self, GetGroupsOfClient, MeasureGroups, Statuses,
         fetches::{self, Fetch, GetFetches},
@@ -68,6 +71,7 @@ requests! {
         Fetches(GetFetches) -> Vec<Fetch>,
         PushedMetrics(GetPushedMetrics) -> Vec<PushedMetrics>,
         GroupsOfClient(GetGroupsOfClient) -> Statuses,
+        Gate(AskGate) -> Result<GateAnswer, ApiError>,
     }
 }
 
@@ -122,6 +126,7 @@ async fn answer_question(operator: &Arc<Operator>, question: Question) -> Reply 
         Question::GroupsOfClient(request) => {
             request.reply(&lag::of_client_here(operator, &request.0))
         }
+        Question::Gate(request) => request.reply(&gate::here(operator, &request.0).await),
         Question::Rejections(request) => {
             request.reply(&rejections::here(operator, request.0.as_deref()))
         }

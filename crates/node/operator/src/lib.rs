@@ -17,6 +17,7 @@
 //!  definition ──── settings, and all else that operators have configured
 //!  edits ───────── changes of that, with plans that know the data
 //!  impact ──────── what stops without some nodes
+//!  gate ────────── lets one node stop at a time
 //!  transactions ── lists and aborts them, and finds those that hang
 //!  bucket ──────── checks of a bucket, restores, forks
 //!  links ───────── the status of links to other clusters, and their plans
@@ -34,6 +35,7 @@ pub mod definition;
 pub mod disks;
 pub mod edits;
 pub mod events;
+pub mod gate;
 pub mod health;
 pub mod history;
 pub mod history_files;

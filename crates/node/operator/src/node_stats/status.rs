@@ -52,6 +52,7 @@ pub fn of(operator: &Operator, state: &State) -> SelfStatus {
     let mut found: Vec<_> =
         full_in_ms.and_then(|ms| troubles::disk_filling(me.node, ms)).into_iter().collect();
     found.extend(operator.client_troubles.lock().iter().cloned());
+    found.extend(crate::gate::trouble(me.node));
     found.extend(operator.lags.watched().troubles.iter().cloned());
     if !disk_full {
         found.extend(

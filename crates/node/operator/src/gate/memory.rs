@@ -1,0 +1,159 @@
+//! What a process remembers about its own stop, and what follows from that. Pure.
+
+use std::{fmt, time::Duration};
+
+use tokio::time::Instant;
+
+use crate::State;
+
+/// A node that has served must be without the quorum for this long before it may stop. An election
+/// or a new broker epoch takes less, and must not let all waiting nodes go at once.
+const IDLE_MIN: Duration = Duration::from_secs(30);
+/// A stop hook asks every second. One that has been silent for this long has given up.
+const HOOK_SILENCE_MAX: Duration = Duration::from_secs(15);
+/// The gate address is gone after this many failed connections in a row, at most one per second.
+const ADDRESS_FAILURES_MIN: u32 = 10;
+
+/// Who has got a yes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Holder {
+    /// A program on the machine of the node.
+    Hook,
+    /// A caller of the admin API, with the name that it has given.
+    Caller(String),
+    /// An operator has let the node go although the cluster needs it.
+    Released,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Yes {
+    pub(super) holder: Holder,
+    pub(super) until: Instant,
+}
+
+/// Why a node may stop whether the cluster needs it or not.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Exemption {
+    ServesNobody,
+    AddressGone,
+    Released,
+}
+
+impl fmt::Display for Exemption {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str(match self {
+            Self::ServesNobody => "it serves no clients",
+            Self::AddressGone => "node.gate-address no longer leads to it",
+            Self::Released => "an operator has released it",
+        })
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Memory {
+    yes: Option<Yes>,
+    /// When the stop hook last got a no, and why.
+    no: Option<(Instant, String)>,
+    pub(super) last_served: Option<Instant>,
+    /// Failed connections to the gate address since the last one that arrived here.
+    pub(super) address_failures: u32,
+}
+
+impl Memory {
+    pub(super) fn yes(&self, now: Instant) -> Option<&Yes> {
+        self.yes.as_ref().filter(|yes| now < yes.until)
+    }
+
+    /// Why the stop hook waits, if one does.
+    pub(super) fn waits_for(&self, now: Instant) -> Option<&str> {
+        let (since, why) = self.no.as_ref()?;
+        (now.duration_since(*since) < HOOK_SILENCE_MAX).then_some(why)
+    }
+
+    pub(super) fn exemption(&self, state: &State, now: Instant) -> Option<Exemption> {
+        let has_just_served = self.last_served.is_some_and(|at| now.duration_since(at) < IDLE_MIN);
+        let serves_nobody = match state {
+            State::Ready => false,
+            State::Starting(_) | State::NoQuorum => !has_just_served,
+            State::Draining | State::Failed(_) => true,
+        };
+        if serves_nobody {
+            Some(Exemption::ServesNobody)
+        } else if self.address_failures >= ADDRESS_FAILURES_MIN {
+            Some(Exemption::AddressGone)
+        } else if self.yes(now).is_some_and(|yes| yes.holder == Holder::Released) {
+            Some(Exemption::Released)
+        } else {
+            None
+        }
+    }
+
+    /// Remembers a yes. An earlier one keeps its holder and is never shortened, because the stop
+    /// hook of a node also runs during the restart that somebody else has taken the lock for.
+    pub(super) fn allow(&mut self, holder: Holder, until: Instant, now: Instant) {
+        self.no = None;
+        self.yes = Some(match self.yes(now) {
+            Some(earlier) if holder == Holder::Hook => {
+                Yes { holder: earlier.holder.clone(), until: earlier.until.max(until) }
+            }
+            Some(earlier) => Yes { holder, until: earlier.until.max(until) },
+            None => Yes { holder, until },
+        });
+    }
+
+    /// Remembers a no to the stop hook. Returns whether its reason is news.
+    pub(super) fn refuse(&mut self, why: &str, now: Instant) -> bool {
+        let is_news = self.waits_for(now) != Some(why);
+        self.no = Some((now, why.to_owned()));
+        is_news
+    }
+
+    pub(super) fn forget_yes(&mut self) {
+        self.yes = None;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    #[test]
+    fn a_short_loss_of_the_quorum_lets_no_node_stop() {
+        let now = Instant::now();
+        let memory = Memory { last_served: Some(now), ..Memory::default() };
+        for state in [State::NoQuorum, State::Starting("again".into())] {
+            assert_eq!(memory.exemption(&state, now + 29 * SECOND), None);
+            assert_eq!(memory.exemption(&state, now + 30 * SECOND), Some(Exemption::ServesNobody));
+        }
+        assert_eq!(memory.exemption(&State::Ready, now + 30 * SECOND), None);
+    }
+
+    #[test]
+    fn a_node_that_has_never_served_may_stop_at_once() {
+        let exemption = Memory::default().exemption(&State::NoQuorum, Instant::now());
+        assert_eq!(exemption, Some(Exemption::ServesNobody));
+    }
+
+    #[test]
+    fn the_hook_neither_takes_over_nor_shortens_the_lock_of_a_restart() {
+        let now = Instant::now();
+        let restart = Holder::Caller("restart".into());
+        let mut memory = Memory::default();
+        memory.allow(restart.clone(), now + 900 * SECOND, now);
+        memory.allow(Holder::Hook, now + 600 * SECOND, now);
+        assert_eq!(memory.yes(now + 899 * SECOND).map(|yes| &yes.holder), Some(&restart));
+        assert!(memory.yes(now + 900 * SECOND).is_none());
+    }
+
+    #[test]
+    fn a_hook_that_has_given_up_no_longer_waits() {
+        let now = Instant::now();
+        let mut memory = Memory::default();
+        assert!(memory.refuse("n2 is down", now));
+        assert!(!memory.refuse("n2 is down", now + SECOND));
+        assert_eq!(memory.waits_for(now + 15 * SECOND), Some("n2 is down"));
+        assert_eq!(memory.waits_for(now + 16 * SECOND), None);
+    }
+}

@@ -1,0 +1,295 @@
+//! The stop gate: lets one node stop at a time, and only while the cluster can spare it.
+//!
+//! Each node decides about its own stop, and is the only one that writes its lock. It first writes
+//! the lock to the metadata, and then looks whether the stop is still safe, with the nodes that have
+//! a lock counted as down. Of two nodes that do this at once, the later one in the metadata log sees
+//! the lock of the earlier one, so they never both get a yes.
+//!
+//! `memory.rs` has the exceptions, and `address.rs` collects the evidence for one of them.
+
+mod address;
+mod memory;
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep};
+use tracing::{debug, info, warn};
+use walrus_admin_api::{
+    ApiError, Code,
+    finding::Finding,
+    gate::{GateAction, GateAnswer, GateRequest},
+};
+use walrus_broker::ask::{self, AskError};
+use walrus_diagnosis::health::troubles;
+use walrus_host::{PerProcess, random};
+use walrus_metadata::{
+    Command, ConfigResource, NodeState, Reply, STOP_LOCK_CONFIG, SetConfigs, stop_lock_config,
+};
+use walrus_types::{NodeId, TimestampMs};
+
+use self::memory::{Holder, Memory};
+use crate::{
+    Operator, State, impact,
+    operations::{node_change::no_such_node, refusal::not_proposed},
+    refusals::refusal,
+};
+
+/// A yes is valid for at least this long.
+const YES_MIN: Duration = Duration::from_mins(5);
+const YES_MAX: Duration = Duration::from_hours(24);
+/// A lock lasts this much longer than was asked for, so that a caller who repeats its question does
+/// not write to the metadata each time, and so that the clocks of the nodes may differ.
+const LOCK_MARGIN: Duration = Duration::from_mins(5);
+/// Two nodes that have both seen the lock of the other one pause for up to this time, so that they
+/// do not collide again.
+const COLLISION_PAUSE_MS_MAX: u64 = 500;
+/// The time for another node to judge its stop twice, and to write its lock.
+const ANSWER_MAX: Duration = Duration::from_secs(8);
+const HOLDER_BYTES_MAX: usize = 128;
+/// A smaller cluster can never spare a node, so waiting would be of no use.
+const MEMBERS_MIN: usize = 3;
+const TICK: Duration = Duration::from_secs(1);
+
+/// It belongs to the process, because a hook also asks while the node starts, and because a yes
+/// outlasts a new broker epoch.
+static MEMORY: PerProcess<Mutex<Memory>> = PerProcess::new(Mutex::default);
+/// Whoever changes the lock of this node holds it.
+static TURN: PerProcess<tokio::sync::Mutex<()>> = PerProcess::new(tokio::sync::Mutex::default);
+
+/// Passes a request to the node that it is about.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct AskGate(pub(crate) GateRequest);
+
+/// Answers the stop hook of this node. There is no `operator` while the node starts.
+pub async fn may_stop(operator: Option<&Arc<Operator>>, state: &State) -> bool {
+    if operator.is_some_and(|operator| !has_node_to_spare(operator)) {
+        return true;
+    }
+    let now = Instant::now();
+    let exemption = MEMORY.lock().exemption(state, now);
+    if let Some(why) = exemption {
+        // `run` writes the lock as soon as it can, so that other nodes count this one as down.
+        MEMORY.lock().allow(Holder::Hook, now + YES_MIN, now);
+        info!(%why, "the node may stop");
+        return true;
+    }
+    // Waiting does not give a topic with one replica a second one.
+    let accepts_unreplicated = true;
+    let locked = match (operator, state.reason()) {
+        (Some(operator), None) => lock(operator, Holder::Hook, YES_MIN, accepts_unreplicated).await,
+        (_, why) => Err(why.unwrap_or_else(|| "the node is starting".to_owned())),
+    };
+    let Err(why) = locked else { return true };
+    if MEMORY.lock().refuse(&why, Instant::now()) {
+        warn!(why, "the node should stop, and waits; walrusctl node release lets it stop anyway");
+    }
+    false
+}
+
+/// Carries out a request of the admin API, on the node that it is about.
+///
+/// # Errors
+/// The node is unknown, does not respond or has no gate, or it rejects the request.
+pub async fn request(
+    operator: &Arc<Operator>,
+    request: GateRequest,
+) -> Result<GateAnswer, ApiError> {
+    let node = request.node;
+    if node == operator.broker.identity.node {
+        return here(operator, &request).await;
+    }
+    if operator.broker.metadata().node(node).is_none_or(|known| known.state == NodeState::Removed) {
+        return Err(no_such_node(node));
+    }
+    match ask::node(&operator.broker, node, AskGate(request), ANSWER_MAX).await {
+        Ok(answer) => answer,
+        Err(AskError::Unreadable(_)) => {
+            Err(ApiError::new(Code::OlderNodes, format!("{node} is too old to have a stop lock"))
+                .hint("upgrade it first"))
+        }
+        Err(why) => Err(ApiError::new(Code::Unknown, format!("{node} does not respond: {why}"))
+            .hint("walrusctl cluster health")),
+    }
+}
+
+/// Carries out a request about this node.
+pub(crate) async fn here(
+    operator: &Arc<Operator>,
+    request: &GateRequest,
+) -> Result<GateAnswer, ApiError> {
+    let node = operator.broker.identity.node;
+    match request.action {
+        GateAction::Lock => {
+            if !(1..=HOLDER_BYTES_MAX).contains(&request.holder.len()) {
+                let why = format!("a lock needs a holder of 1 to {HOLDER_BYTES_MAX} bytes");
+                return Err(ApiError::new(Code::BadRequest, why));
+            }
+            let holder = Holder::Caller(request.holder.clone());
+            let time = Duration::from_secs(request.seconds).clamp(YES_MIN, YES_MAX);
+            let reason = lock(operator, holder, time, request.accept_unreplicated).await.err();
+            Ok(GateAnswer { node, may_stop: reason.is_none(), reason })
+        }
+        GateAction::Unlock => {
+            let _turn = TURN.lock().await;
+            MEMORY.lock().forget_yes();
+            write_lock(operator, None).await?;
+            Ok(GateAnswer { node, may_stop: false, reason: None })
+        }
+        GateAction::Release => {
+            let now = Instant::now();
+            let mut memory = MEMORY.lock();
+            if memory.waits_for(now).is_none() && memory.yes(now).is_none() {
+                let why = format!("{node} does not wait at the stop gate");
+                return Err(refusal(why).hint("walrusctl cluster health names the nodes that do"));
+            }
+            memory.allow(Holder::Released, now + YES_MIN, now);
+            Ok(GateAnswer { node, may_stop: true, reason: None })
+        }
+    }
+}
+
+/// What the health check says about the gate of this node.
+pub(crate) fn trouble(node: NodeId) -> Option<Finding> {
+    let now = Instant::now();
+    let memory = MEMORY.lock();
+    match memory.waits_for(now) {
+        Some(why) => Some(troubles::stop_waits(node, why)),
+        None => memory.yes(now).map(|_| troubles::stop_locked(node)),
+    }
+}
+
+/// Keeps the memory and the lock up to date, until the broker stops.
+pub(crate) async fn run(operator: Arc<Operator>) {
+    let broker = &operator.broker;
+    let note_service = async {
+        loop {
+            if operator.state() == State::Ready {
+                MEMORY.lock().last_served = Some(Instant::now());
+            }
+            sleep(TICK).await;
+        }
+    };
+    let keep_lock = async {
+        loop {
+            let turn = TURN.lock().await;
+            match_lock_with_yes(&operator).await;
+            drop(turn);
+            sleep(TICK).await;
+        }
+    };
+    let watch_address = async {
+        if let Some(address) = &broker.config.node.gate_address {
+            address::watch(broker, address).await;
+        }
+    };
+    tokio::select! {
+        _never = async { tokio::join!(note_service, keep_lock, watch_address) } => {}
+        () = broker.draining() => {}
+    }
+}
+
+fn has_node_to_spare(operator: &Operator) -> bool {
+    let metadata = operator.broker.metadata();
+    let members = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
+    members.count() >= MEMBERS_MIN
+}
+
+/// Takes the lock, so that this node may stop within `time`. The error says why it may not.
+async fn lock(
+    operator: &Arc<Operator>,
+    holder: Holder,
+    time: Duration,
+    accepts_unreplicated: bool,
+) -> Result<(), String> {
+    let _turn = TURN.lock().await;
+    let node = operator.broker.identity.node;
+    let now = Instant::now();
+    let earlier = MEMORY.lock().yes(now).cloned();
+    // Two rolling restarts would otherwise both restart this node, and one of them too late.
+    if holder != Holder::Hook && earlier.as_ref().is_some_and(|yes| yes.holder != holder) {
+        let next = format!("if that restart has ended: walrusctl node unlock {}", node.0);
+        return Err(format!("somebody else has taken the stop lock for {node}; {next}"));
+    }
+    judge(operator, accepts_unreplicated).await?;
+
+    let until = earlier.map_or(now + time, |yes| yes.until.max(now + time));
+    let remaining = until.duration_since(now);
+    if !has_lock(operator, remaining) {
+        write_lock(operator, Some(remaining)).await.map_err(|why| why.message)?;
+        if let Err(why) = judge(operator, accepts_unreplicated).await {
+            match_lock_with_yes(operator).await;
+            sleep(Duration::from_millis(random::range(0..COLLISION_PAUSE_MS_MAX))).await;
+            return Err(why);
+        }
+        info!("the node has taken the stop lock, and may stop");
+    }
+    MEMORY.lock().allow(holder, until, now);
+    Ok(())
+}
+
+/// Fails with the reason unless it is safe to stop this node now.
+async fn judge(operator: &Arc<Operator>, accepts_unreplicated: bool) -> Result<(), String> {
+    let node = operator.broker.identity.node;
+    match impact::of(operator, BTreeSet::from([node]), accepts_unreplicated).await {
+        Ok(impact) if impact.safe => Ok(()),
+        Ok(impact) => Err(format!("without {node}, {}", impact.reasons())),
+        Err(why) => Err(why.message),
+    }
+}
+
+/// Writes the lock for a yes that was given without one, and removes a lock that belongs to no yes:
+/// that of an earlier process, of a lost race, or of a request that was broken off.
+async fn match_lock_with_yes(operator: &Operator) {
+    let now = Instant::now();
+    let remaining = MEMORY.lock().yes(now).map(|yes| yes.until.duration_since(now));
+    if remaining.is_some_and(|remaining| has_lock(operator, remaining)) {
+        return;
+    }
+    if let Err(why) = write_lock(operator, remaining).await {
+        debug!(%why, "cannot update the stop lock now; will retry");
+    }
+}
+
+/// Whether the lock of this node lasts for `time` from now.
+fn has_lock(operator: &Operator, time: Duration) -> bool {
+    let metadata = operator.broker.metadata();
+    let node = metadata.node(operator.broker.identity.node);
+    node.is_some_and(|node| node.has_stop_lock(after(operator, time)))
+}
+
+fn after(operator: &Operator, time: Duration) -> TimestampMs {
+    let ms = i64::try_from(time.as_millis()).unwrap_or(i64::MAX);
+    TimestampMs(operator.broker.clock.now().0.saturating_add(ms))
+}
+
+/// Writes a lock that lasts for `time`, or removes it. Afterwards this node's metadata has the change,
+/// and so all locks that were written before it.
+async fn write_lock(operator: &Operator, time: Option<Duration>) -> Result<(), ApiError> {
+    let broker = &operator.broker;
+    let me = &broker.identity;
+    let lock =
+        time.map(|time| stop_lock_config(me.broker_epoch, after(operator, time + LOCK_MARGIN)));
+    let is_written = || {
+        let metadata = broker.metadata();
+        metadata.node(me.node).and_then(|node| node.configs.get(STOP_LOCK_CONFIG)) == lock.as_ref()
+    };
+    if is_written() {
+        return Ok(());
+    }
+    operator.need_quorum()?;
+    let resource = ConfigResource::Node(me.node);
+    let changes = vec![(STOP_LOCK_CONFIG.to_owned(), lock.clone())];
+    let command = Command::SetConfigs(vec![SetConfigs { resource, changes }]);
+    let reply = broker.raft.propose(&command).await.map_err(|why| not_proposed(&why))?;
+    if let Reply::ConfigsSet(results) = &reply
+        && let Some(Err(why)) = results.first()
+    {
+        return Err(refusal(format!("the stop lock cannot be written: {why}")));
+    }
+    if is_written() {
+        return Ok(());
+    }
+    Err(ApiError::new(Code::Unknown, "this node has not applied its stop lock yet"))
+}
