@@ -80,10 +80,6 @@ impl Reach {
         are_reached
     }
 
-    pub(crate) fn finding(&self, broker: &Broker) -> Option<Finding> {
-        self.findings(broker).into_iter().next()
-    }
-
     /// The nodes that the controller has found unreachable, and then those that this one cannot reach.
     pub(crate) fn findings(&self, broker: &Broker) -> Vec<Finding> {
         let metadata = broker.metadata();

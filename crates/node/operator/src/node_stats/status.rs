@@ -113,10 +113,8 @@ fn findings(operator: &Operator) -> Vec<Finding> {
     all.extend(crate::schemas::usage::findings(operator));
     all.extend(crate::links::status::findings(operator));
     // Without the quorum nobody fences the nodes that have stopped.
-    if let Some(finding) = operator.reach.finding(broker)
-        && operator.silent_ms().is_none()
-    {
-        all.push(finding);
+    if operator.silent_ms().is_none() {
+        all.extend(operator.reach.findings(broker));
     }
     all.extend(reported::unreadable(broker.identity.node, &broker.bucket.unreadable_segments()));
     all
