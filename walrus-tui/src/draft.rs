@@ -171,6 +171,9 @@ impl Draft {
                 format!("only {} can be edited here, and not {}", section.name(), other.name());
             return Err(vec![why]);
         }
+        if !after.password_files.is_empty() {
+            return Err(vec!["password-file works only with walrusctl apply".to_owned()]);
+        }
         let Diff { changes, removals } = Diff::of(&before.definition, &after);
         for removal in &removals {
             if let Edit::DeleteTopic { topic, .. } = removal {

@@ -97,6 +97,9 @@ pub fn run(args: Args, console: &Console) -> Result<(), Failure> {
         Command::Completions { shell } => return completions::script(*shell, console),
         Command::Complete(asked) => return completions::complete(asked, console),
         Command::Playbook { verb: Playbook::Run(_) | Playbook::List | Playbook::Stop { .. } } => {}
+        Command::Apply(apply) if apply.check => {
+            return cmd::definition::check(&apply.files, console);
+        }
         Command::History { verb } => return history::run(verb, console),
         Command::Playbook { verb } => return playbook::run(verb, console),
         _ => {}

@@ -5,6 +5,7 @@ mod by_hand;
 mod certificates;
 mod joining;
 mod logins;
+mod password_files;
 
 use std::{
     fs,

@@ -29,6 +29,9 @@ pub struct Apply {
     /// The files.
     #[command(flatten)]
     pub files: Files,
+    /// Only look for mistakes in the files; needs no cluster
+    #[arg(long, conflicts_with_all = ["prune", "confirm", "yes", "dry_run"])]
+    pub check: bool,
     /// Also delete what the files lack, in the sections that they have
     #[arg(long)]
     pub prune: bool,

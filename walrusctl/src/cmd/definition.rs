@@ -1,11 +1,20 @@
 //! `walrusctl export`, `diff` and `apply`. `walrus_definition` reads, writes and compares the
 //! files.
 
-use walrus_admin_api::{definition::Definition, edit::Edit, finding::count, printable};
+use serde::Serialize;
+use walrus_admin_api::{Kind, definition::Definition, edit::Edit, finding::count, printable};
 use walrus_admin_client::Client;
-use walrus_definition::{diff::Diff, read, write};
+use walrus_definition::{
+    diff::Diff,
+    read::{self, Declaration},
+    write,
+};
 
-use super::{edit, kafka::connect};
+use super::{
+    edit,
+    kafka::connect,
+    passwords::{self, Password, Purpose},
+};
 use crate::{
     cli::{Apply, Export, Files},
     consent::Prompt,
@@ -46,13 +55,16 @@ pub(super) async fn export(
 /// # Errors
 /// [`Exit::Differs`] unless the cluster is equal to the files.
 pub(super) async fn diff(files: Files, client: &Client, console: &Console) -> Result<(), Failure> {
-    let Diff { changes, removals } = compare(&files, client, console).await?;
+    let (declaration, passwords) = read_all(&files, console)?;
+    let actual: Definition = client.get("/v1/definition").await?;
+    let Diff { changes, removals } = Diff::of(&actual, &declaration);
     let next = if removals.is_empty() {
         "walrusctl apply makes them equal"
     } else {
         "walrusctl apply makes them equal; it deletes only with --prune"
     };
-    let plan = edit::plan(client, [changes, removals].concat()).await?;
+    let mut plan = edit::plan(client, [changes, removals].concat()).await?;
+    passwords::add_to_plan(client, passwords, &actual, Purpose::Show, &mut plan).await?;
     console.show(&plan, edit::text)?;
     let differences = plan.changes.len() + plan.refusals.len();
     if differences == 0 {
@@ -64,7 +76,9 @@ pub(super) async fn diff(files: Files, client: &Client, console: &Console) -> Re
 
 /// Makes the cluster equal to the files.
 pub(super) async fn apply(args: Apply, client: &Client, console: &Console) -> Result<(), Failure> {
-    let Diff { changes, mut removals } = compare(&args.files, client, console).await?;
+    let (declaration, passwords) = read_all(&args.files, console)?;
+    let actual: Definition = client.get("/v1/definition").await?;
+    let Diff { changes, mut removals } = Diff::of(&actual, &declaration);
     if !args.prune && !removals.is_empty() {
         console.note(format_args!(
             "the files lack {} of the cluster: walrusctl diff lists them, --prune deletes them",
@@ -75,7 +89,9 @@ pub(super) async fn apply(args: Apply, client: &Client, console: &Console) -> Re
     // The plan lists a deleted topic among its losses of records, and it must not count twice.
     let other_removals =
         removals.iter().filter(|edit| !matches!(edit, Edit::DeleteTopic { .. })).count();
-    let plan = edit::plan(client, [changes, removals].concat()).await?;
+    let mut plan = edit::plan(client, [changes, removals].concat()).await?;
+    let purpose = if args.consent.dry_run { Purpose::Show } else { Purpose::Apply };
+    let passwords = passwords::add_to_plan(client, passwords, &actual, purpose, &mut plan).await?;
     let deletions = other_removals + plan.losses.len();
     let prompt = if deletions > 0 {
         // The text has the number, so that a script cannot delete more than its author has seen.
@@ -86,24 +102,37 @@ pub(super) async fn apply(args: Apply, client: &Client, console: &Console) -> Re
     } else {
         Prompt::default()
     };
-    edit::carry_out(client, console, &plan, &args.consent, prompt).await
+    edit::carry_out_with_passwords(client, console, &plan, &passwords, &args.consent, prompt).await
 }
 
-/// Reads the files and compares them with the cluster. Shows each mistake in the files.
-async fn compare(files: &Files, client: &Client, console: &Console) -> Result<Diff, Failure> {
-    let declaration = match read::declaration(&files::read(&files.paths)?) {
-        Ok(declaration) => declaration,
-        Err(mistakes) => {
-            for mistake in &mistakes {
-                console.error(printable(&mistake.to_string()));
-            }
-            return Err(Failure::new(
-                Exit::Usage,
-                "nothing was changed",
-                "the files have mistakes",
-            ));
+/// The result of `apply --check`.
+#[derive(Debug, Serialize)]
+struct Checked {
+    /// The sections that the files have.
+    sections: Vec<&'static str>,
+}
+
+impl Kind for Checked {
+    const KIND: &'static str = "DefinitionCheck";
+}
+
+/// Looks for the mistakes that show without a cluster.
+pub(crate) fn check(files: &Files, console: &Console) -> Result<(), Failure> {
+    let (declaration, _passwords) = read_all(files, console)?;
+    let sections = declaration.sections.iter().map(|section| section.name()).collect();
+    console.show(&Checked { sections }, |checked| {
+        format!("valid: {}; no cluster was asked\n", checked.sections.join(", "))
+    })
+}
+
+/// Reads the files, and the passwords that they name. Shows each mistake in the files.
+fn read_all(files: &Files, console: &Console) -> Result<(Declaration, Vec<Password>), Failure> {
+    let declaration = read::declaration(&files::read(&files.paths)?).map_err(|mistakes| {
+        for mistake in &mistakes {
+            console.error(printable(&mistake.to_string()));
         }
-    };
-    let actual: Definition = client.get("/v1/definition").await?;
-    Ok(Diff::of(&actual, &declaration))
+        Failure::new(Exit::Usage, "nothing was changed", "the files have mistakes")
+    })?;
+    let passwords = passwords::read(&declaration)?;
+    Ok((declaration, passwords))
 }

@@ -7,6 +7,7 @@ use walrus_admin_api::{
 };
 use walrus_admin_client::{Client, ClientError};
 
+use super::passwords::Password;
 use crate::{
     cli::{Bootstrap, Consent},
     consent::{Prompt, Proposal},
@@ -18,6 +19,7 @@ use crate::{
 
 /// The most edits in one request, so that each request gets its response in time.
 const PART_MAX: usize = 200;
+const REPEAT: &str = "a part of the plan may be done; it is safe to repeat the command";
 
 /// The values of an edit that sets these keys.
 pub(super) fn to_set(values: impl IntoIterator<Item = (String, String)>) -> Values {
@@ -58,6 +60,19 @@ pub(super) async fn carry_out(
     consent: &Consent,
     prompt: Prompt,
 ) -> Result<(), Failure> {
+    carry_out_with_passwords(client, console, plan, &[], consent, prompt).await
+}
+
+/// As [`carry_out`], for a plan that also lists these passwords. They are set last, so that a new
+/// user cannot log in before its ACLs and quotas apply.
+pub(super) async fn carry_out_with_passwords(
+    client: &Client,
+    console: &Console,
+    plan: &EditPlan,
+    passwords: &[Password],
+    consent: &Consent,
+    prompt: Prompt,
+) -> Result<(), Failure> {
     // For edits, scripts rely on getting a document only if the cluster accepts them.
     if let Some(refusal) = plan.refusals.first()
         && consent.dry_run
@@ -65,13 +80,21 @@ pub(super) async fn carry_out(
     {
         return Err(refusal.clone().into());
     }
-    if plan.edits.is_empty() && plan.refusals.is_empty() && !consent.dry_run {
+    if plan.edits.is_empty() && passwords.is_empty() && plan.refusals.is_empty() && !consent.dry_run
+    {
         return console.show(&Edited { changes: Vec::new() }, |_| text(plan));
     }
     let proposal = Proposal::new(consent, Journal::Automatic(client), Preview::of_edits(plan))
         .document(plan)
         .prompt(prompt);
-    let send = async || send_in_parts(client, console, plan).await;
+    let send = async || {
+        let mut done = send_in_parts(client, console, plan).await?;
+        for password in passwords {
+            password.set(client).await.map_err(|failure| failure.next(REPEAT))?;
+            done.changes.push(password.change());
+        }
+        Ok::<_, Failure>(done)
+    };
     let Some(done) = proposal.carry_out(console, send).await? else { return Ok(()) };
     console.show(&done, |done| format!("done: {}\n", count(done.changes.len(), "change")))
 }
@@ -82,8 +105,7 @@ async fn send_in_parts(
     console: &Console,
     plan: &EditPlan,
 ) -> Result<Edited, Failure> {
-    let repeat = "a part of the plan may be done; it is safe to repeat the command";
-    console.goes_on(repeat);
+    console.goes_on(REPEAT);
     let mut done = Edited { changes: Vec::new() };
     let mut progress = None;
     for (parts_done, edits) in plan.edits.chunks(PART_MAX).enumerate() {
@@ -96,7 +118,7 @@ async fn send_in_parts(
             Ok(part) => done.changes.extend(part.changes),
             // After a temporary error, such as a timeout, even the first part may be done.
             Err(why) if parts_done > 0 || why.is_passing() => {
-                return Err(Failure::from(why).next(repeat));
+                return Err(Failure::from(why).next(REPEAT));
             }
             Err(why) => return Err(why.into()),
         }

@@ -175,7 +175,7 @@ fn settings_of(name: &str, has_tls: bool) -> String {
 }
 
 /// Sends a PUT request to the first endpoint that responds.
-async fn put<T: walrus_admin_api::Kind + serde::de::DeserializeOwned>(
+pub(super) async fn put<T: walrus_admin_api::Kind + serde::de::DeserializeOwned>(
     client: &Client,
     path: &str,
     body: &impl serde::Serialize,

@@ -1,9 +1,11 @@
 //! The cluster as a file, and the journal's way back from each change.
 
+use std::fs;
+
 use anyhow::{Context as _, Result, ensure};
 use walrus_testing::process;
 
-use crate::tool::{WALRUSCTL, World, done, expect, say};
+use crate::tool::{WALRUSCTL, World, done, expect, say, walrusctl};
 
 const FILE: &str = "\
 settings: {topics.retention-ms: 3d}
@@ -184,4 +186,33 @@ fn a_name_that_ends_in_a_star_needs_a_pattern_and_an_export_has_it() -> Result<(
     let exported = done(node, "export")?;
     assert_eq!(say(node, "diff -f -", &exported)?.text()?, "nothing to change\n");
     Ok(())
+}
+
+#[test]
+fn a_password_file_without_a_password_stops_an_apply_and_a_check_without_a_cluster() -> Result<()> {
+    let world = World::new()?;
+    let folder = tempfile::tempdir()?;
+    let file = folder.path().join("cluster.yaml");
+    fs::write(&file, "topics: {a: }\nusers: {alice: {password-file: alice.txt}}")?;
+    let check = || process::run(walrusctl().args(["apply", "--check", "-f"]).arg(&file));
+    let before = done(&world.node, "export")?;
+    for (content, cause) in
+        [(None, "No such file"), (Some("\n"), "is empty"), (Some("tiny\n"), "shorter than 8")]
+    {
+        if let Some(content) = content {
+            fs::write(folder.path().join("alice.txt"), content)?;
+        }
+        let applied = say(&world.node, &format!("apply -f {} --yes", file.display()), "")?;
+        for ran in [applied, check()?] {
+            ensure!(ran.status == 2 && ran.err.contains(cause), "{ran:?}");
+            ensure!(ran.err.contains("alice.txt") && !ran.err.contains("tiny"), "{ran:?}");
+        }
+    }
+    assert_eq!(done(&world.node, "export")?, before);
+
+    fs::write(folder.path().join("alice.txt"), "long enough")?;
+    assert_eq!(check()?.text()?, "valid: topics, users; no cluster was asked\n");
+    fs::write(&file, "topics: {a: {partitons: 3}}")?;
+    ensure!(check()?.status == 2);
+    expect(&world.node, "export --schema", 0, "password-file")
 }

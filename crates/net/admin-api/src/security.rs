@@ -9,6 +9,9 @@ use walrus_types::TimestampMs;
 
 use crate::kind;
 
+/// The shortest password.
+pub const PASSWORD_BYTES_MIN: usize = 8;
+
 /// `GET /v1/users`: users with a password or a role. Users who log in with a certificate are listed
 /// only if they have a role.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -51,6 +54,28 @@ impl fmt::Debug for UserRequest {
         f.debug_struct("UserRequest").field("role", &self.role).finish_non_exhaustive()
     }
 }
+
+/// Asks whether a user has this password.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PasswordQuestion {
+    pub password: String,
+}
+
+impl fmt::Debug for PasswordQuestion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PasswordQuestion").finish_non_exhaustive()
+    }
+}
+
+/// The response to a [`PasswordQuestion`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct PasswordComparison {
+    /// Whether the user exists and has the password for every mechanism.
+    pub equal: bool,
+}
+
+kind!(PasswordComparison, "PasswordComparison");
 
 /// Deletes a user or a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]

@@ -33,6 +33,9 @@ pub struct Declaration {
     pub definition: Definition,
     /// The sections that the files have, even if empty. The files say nothing about the others.
     pub sections: BTreeSet<Section>,
+    /// The file with the password of each user who has one. A path that was written as a relative one
+    /// begins with the directory of its definition file.
+    pub password_files: BTreeMap<String, PathBuf>,
 }
 
 /// A key at the top of a file.
@@ -124,7 +127,10 @@ impl Parser<'_> {
             tree.add_configs(Some(value), configs, &stored::group_config);
         }
         for Entry { key, name, value } in tree.entries(users) {
-            let user = user(tree, value);
+            let (user, password_file) = user(tree, value);
+            if let Some(path) = password_file {
+                self.declaration.password_files.insert(name.to_owned(), path);
+            }
             tree.reject_repeated(key, definition.users.insert(name.to_owned(), user));
         }
         for Entry { key, name, value } in tree.entries(schemas) {
@@ -194,9 +200,14 @@ fn topic(tree: &mut TreeReader<'_>, node: &Node) -> TopicDefinition {
     }
 }
 
-fn user(tree: &mut TreeReader<'_>, node: &Node) -> UserDefinition {
-    let [role, has_password] = tree.fields(node, ["role", "has-password"]);
-    UserDefinition { role: tree.word::<Role>(role), has_password: flag(tree, has_password) }
+/// A user, and the file with its password.
+fn user(tree: &mut TreeReader<'_>, node: &Node) -> (UserDefinition, Option<PathBuf>) {
+    let [role, has_password, password_file] =
+        tree.fields(node, ["role", "has-password", "password-file"]);
+    let password_file = tree.path(password_file);
+    // The flag asks for a password that nobody knows, which a user with a file does not need.
+    let has_password = flag(tree, has_password) && password_file.is_none();
+    (UserDefinition { role: tree.word::<Role>(role), has_password }, password_file)
 }
 
 fn subject(tree: &mut TreeReader<'_>, node: &Node) -> SubjectDefinition {

@@ -3,7 +3,11 @@
 //! No method fails. Where a node is wrong, it notes a mistake and returns nothing, so that one run
 //! shows the user many mistakes. An absent node, passed as `None`, is no mistake.
 
-use std::{fmt::Display, path::PathBuf, str::FromStr};
+use std::{
+    fmt::Display,
+    path::{Path, PathBuf},
+    str::FromStr,
+};
 
 use walrus_admin_api::yaml::{self, Node, Value};
 use walrus_playbook::parse::{Mistake, nearest, shown, syntax_mistake};
@@ -181,6 +185,15 @@ impl<'f> TreeReader<'f> {
     /// A single value, as it is written.
     pub(crate) fn text(&mut self, node: Option<&Node>) -> Option<String> {
         self.scalar(node?).map(str::to_owned)
+    }
+
+    /// A path. A relative one starts at the directory of the file in which it is written.
+    pub(crate) fn path(&mut self, node: Option<&Node>) -> Option<PathBuf> {
+        let node = node?;
+        let given = self.scalar(node)?;
+        let (file, _) = &self.files[node.place.file];
+        let directory = file.parent().filter(|directory| !directory.as_os_str().is_empty());
+        Some(directory.unwrap_or(Path::new(".")).join(given))
     }
 
     /// A single value that parses as `T` when it is in lower case.

@@ -118,7 +118,11 @@ fn topic() -> Json {
 }
 
 fn user() -> Json {
-    object(json!({ "role": one_of(&Role::ALL), "has-password": boolean() }))
+    object(json!({
+        "role": one_of(&Role::ALL),
+        "has-password": boolean(),
+        "password-file": scalar(),
+    }))
 }
 
 fn acl() -> Json {

@@ -1,5 +1,7 @@
 //! Users and tokens.
 
+use std::sync::Arc;
+
 use axum::{
     Extension,
     extract::{Path, rejection::PathRejection},
@@ -7,7 +9,10 @@ use axum::{
 };
 use walrus_admin_api::{
     ApiError, Code,
-    security::{DeleteRequest, Token, TokenList, TokenRequest, User, UserList, UserRequest},
+    security::{
+        DeleteRequest, PASSWORD_BYTES_MIN, PasswordComparison, PasswordQuestion, Token, TokenList,
+        TokenRequest, User, UserList, UserRequest,
+    },
 };
 use walrus_frontend::login;
 use walrus_metadata::security::{self, Change, Role};
@@ -22,8 +27,6 @@ use crate::admin::caller::Who;
 
 type Named = Result<Path<String>, PathRejection>;
 
-/// The shortest password.
-const PASSWORD_BYTES_MIN: usize = 8;
 /// The longest life of a token.
 const DAYS_MAX: u32 = 3650;
 
@@ -33,6 +36,10 @@ fn name_of(named: Named) -> Result<String, ApiError> {
 
 fn bad(why: impl Into<String>) -> ApiError {
     ApiError::new(Code::BadRequest, why)
+}
+
+fn stops(_aborted: tokio::task::JoinError) -> ApiError {
+    ApiError::new(Code::Stopping, "the node is stopping; use another one")
 }
 
 /// Applies changes; the first that is refused is the error.
@@ -75,8 +82,6 @@ pub(super) async fn set(
             let why = format!("the password is shorter than {PASSWORD_BYTES_MIN} bytes");
             return Err(bad(why).into());
         }
-        let stops =
-            |_aborted| ApiError::new(Code::Stopping, "the node is stopping; use another one");
         changes.extend(login::new_credentials(&name, password).await.map_err(stops)?);
     }
     if let Some(role) = role {
@@ -98,6 +103,18 @@ pub(super) async fn set(
         || User { user: name.clone(), mechanisms: Vec::new(), role: None },
         |user| shown(&name, user),
     )))
+}
+
+/// Only administrators may ask, because the response would let others guess passwords.
+pub(super) async fn compare_password(
+    Live(operator): Live,
+    named: Named,
+    Sent(PasswordQuestion { password }): Sent<PasswordQuestion>,
+) -> Answer<PasswordComparison> {
+    let name = name_of(named)?;
+    let security = Arc::clone(operator.current_metadata().await?.security());
+    let equal = login::has_password(security, name, password).await.map_err(stops)?;
+    Ok(Reply(PasswordComparison { equal }))
 }
 
 pub(super) async fn delete(

@@ -74,3 +74,22 @@ pub async fn new_credentials(
     });
     made.await
 }
+
+/// Whether [`new_credentials`] with this password would change nothing for the user's logins.
+///
+/// # Errors
+/// The calculation was aborted, because the node stops.
+pub async fn has_password(
+    security: Arc<Security>,
+    user: String,
+    password: String,
+) -> Result<bool, tokio::task::JoinError> {
+    let password = Secret::new(password);
+    let compared = spawn_blocking(move || {
+        Mechanism::ALL.into_iter().all(|mechanism| {
+            let stored = security.credential(&user, mechanism);
+            stored.is_some_and(|stored| credential::matches(mechanism, stored, password.expose()))
+        })
+    });
+    compared.await
+}
