@@ -40,7 +40,7 @@ use walrus_admin_api::Endpoint;
 pub use self::{
     bucket::{Bucket, FromBucket, Restore},
     client::Client,
-    cluster::{Cluster, Found, Health, Join, Upgrade},
+    cluster::{Cluster, Found, Health, Join, Resize, Upgrade},
     completions::{Complete, Shells},
     config::{Config, Quota, QuotaOf, SettingOf},
     consume::{Consume, Format, Isolation, Start},
@@ -321,6 +321,7 @@ Example:
     /// Shows one plan, with its effects on records and clients. It is safe to repeat.
     #[command(after_help = "\
 Examples:
+  walrusctl apply -f cluster.yaml --check
   walrusctl apply -f cluster.yaml --dry-run
   walrusctl apply -f clusters/prod --yes
   walrusctl apply -f cluster.yaml --prune --confirm=delete-2")]

@@ -34,10 +34,19 @@ Example:
 Example:
   walrusctl cluster remove 1 --confirm=1 --wait")]
     Remove(Remove),
+    /// Remove the nodes whose IDs are N or more, as before a StatefulSet shrinks to N pods
+    ///
+    /// Does nothing if there are none. Otherwise --remove has to name them all. Their removals are
+    /// judged together, and carried out one after the other. It is safe to repeat.
+    #[command(after_help = "\
+Examples:
+  walrusctl cluster resize 3 --remove 3,4 --dry-run
+  walrusctl cluster resize 3 --remove 3,4 --yes --wait --timeout 1h")]
+    Resize(Resize),
     /// Restart or upgrade one node after the other, the controller last
     ///
-    /// Each node waits until walrusctl impact says that it may stop. The command ends at the first
-    /// trouble, and names the nodes that are left.
+    /// Each node waits until it is safe to stop it, and takes the stop lock. The command ends at the
+    /// first trouble, and names the nodes that are left.
     #[command(after_help = "\
 Examples:
   walrusctl cluster restart --exec 'ssh {host} sudo systemctl restart walrusd'
@@ -85,6 +94,23 @@ Examples:
   walrusctl cluster health --wait --nodes 3      # right after starting a cluster of three
   walrusctl cluster health -o json | jq -r .verdict")]
     Health(Health),
+}
+
+/// Arguments of `walrusctl cluster resize`.
+#[derive(Debug, clap::Args)]
+pub struct Resize {
+    /// The nodes with lower IDs stay
+    #[arg(value_name = "N")]
+    pub size: u16,
+    /// The nodes that may be removed, separated by commas; naming other nodes removes nothing
+    #[arg(long, value_name = "NODES", value_delimiter = ',')]
+    pub remove: Vec<NodeId>,
+    /// Confirmation, dry run and reason.
+    #[command(flatten)]
+    pub consent: Consent,
+    /// Whether to wait for the last removal too.
+    #[command(flatten)]
+    pub follow: Follow,
 }
 
 /// Flags of `walrusctl cluster health`.

@@ -28,6 +28,7 @@ use crate::{
 pub(super) async fn run(verb: Cluster, client: &Client, console: &Console) -> Result<(), Failure> {
     match verb {
         Cluster::Restart(how) => super::restart::run(how, client, console).await,
+        Cluster::Resize(how) => Box::pin(super::resize::run(how, client, console)).await,
         Cluster::Bootstrap(Found { consent, follow }) => {
             let what = "start a new cluster";
             form(client, console, what, None, &consent, follow).await
