@@ -28,7 +28,7 @@ workloads:
 
 phases:
   cuts:
-    lasts: 3m
+    lasts: 4m
     steps:
       - at: 5s
         isolate: leader of orders/0
@@ -50,6 +50,10 @@ phases:
         isolate: controller
         direction: out
         for: 20s
+      # Open connections continue, so only new ones show the fault.
+      - at: 180s
+        unreachable: controller
+        for: 25s
 
   bad lines:
     lasts: 2m 30s

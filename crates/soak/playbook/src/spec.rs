@@ -450,6 +450,8 @@ pub enum Fault {
     Isolate { direction: Direction },
     /// No connection between these nodes and one other node.
     Cut,
+    /// No new connection of other nodes reaches these nodes. Open ones continue.
+    Unreachable,
     /// Delays the traffic between these nodes and the others, by one to two times this.
     Delay {
         /// By so much, and up to as much again.

@@ -19,6 +19,7 @@ impl Fault {
             Self::Pause => "pause",
             Self::Isolate { .. } => "isolate",
             Self::Cut => "cut",
+            Self::Unreachable => "unreachable",
             Self::Delay { .. } => "delay",
             Self::Reset { .. } => "reset",
             Self::Loss { .. } => "loss",
@@ -65,6 +66,7 @@ impl Fault {
                 format!("block traffic from {whom} to the other nodes")
             }
             Self::Cut => format!("cut the connection between {whom} and one other node"),
+            Self::Unreachable => format!("reject new connections of other nodes to {whom}"),
             Self::Delay { by } => format!("delay the traffic of {whom} by {}", span(*by)),
             Self::Reset { every } => {
                 format!("reset the connections of {whom} about every {}", span(*every))

@@ -43,6 +43,7 @@ pub const fn injector(fault: &Fault) -> Injector {
         Fault::Pause => Injector::Process(ProcessAction::Pause),
         Fault::Isolate { .. }
         | Fault::Cut
+        | Fault::Unreachable
         | Fault::Delay { .. }
         | Fault::Reset { .. }
         | Fault::Loss { .. }

@@ -71,6 +71,12 @@ pub const FAULTS: &[Verb] = &[
         keys: &[FOR],
     },
     Verb {
+        name: "unreachable",
+        kind: Kind::Who,
+        about: "rejects new connections of other nodes; open ones and the node's own continue",
+        keys: &[FOR],
+    },
+    Verb {
         name: "delay",
         kind: Kind::Who,
         about: "delays the traffic between the nodes and the others",

@@ -155,6 +155,7 @@ fn action(reading: &mut Reading, name: &'static str, fields: &Fields<'_>) -> Opt
             Fault::Isolate { direction: fields.value(reading, "direction", values::direction)? }
         }
         "cut" => Fault::Cut,
+        "unreachable" => Fault::Unreachable,
         "delay" => Fault::Delay { by: fields.value(reading, "by", values::duration)? },
         "reset" => Fault::Reset { every: fields.value(reading, "every", values::duration)? },
         "loss" => Fault::Loss { per_million: fields.value(reading, "share", values::share)? },

@@ -77,6 +77,7 @@ impl Act<'_> {
             Fault::FinishUpgrade => membership::finish_upgrade(self).await,
             Fault::Isolate { .. }
             | Fault::Cut
+            | Fault::Unreachable
             | Fault::Delay { .. }
             | Fault::Reset { .. }
             | Fault::Loss { .. }

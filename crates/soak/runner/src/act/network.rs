@@ -30,6 +30,7 @@ pub(super) async fn inject(
             })?;
             (NetworkFault::Cut(walrus_playbook::spec::Direction::Both), Some(other))
         }
+        Fault::Unreachable => (NetworkFault::Unreachable, None),
         Fault::Delay { by } => (NetworkFault::Delay(*by), None),
         Fault::Reset { every } => (NetworkFault::Reset(*every), None),
         Fault::Loss { per_million } => (NetworkFault::Loss(*per_million), None),

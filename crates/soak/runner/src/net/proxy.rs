@@ -53,6 +53,10 @@ impl Proxy {
                 sleep(Duration::from_millis(100)).await;
                 continue;
             };
+            if let Some(active) = self.rules.borrow().iter().find(|active| active.shuts(self.id)) {
+                active.saw(|| format!("a new connection to {} was rejected", self.id));
+                continue;
+            }
             let node = self.node;
             let rules = self.rules.clone();
             let ends = Ends {
@@ -215,7 +219,12 @@ impl Way<'_> {
                             });
                         }
                     }
-                    Some(NetworkFault::Throttle(_) | NetworkFault::Reset(_)) | None => {}
+                    Some(
+                        NetworkFault::Throttle(_)
+                        | NetworkFault::Reset(_)
+                        | NetworkFault::Unreachable,
+                    )
+                    | None => {}
                 }
             }
             let due = due.max(throttled.unwrap_or(due));

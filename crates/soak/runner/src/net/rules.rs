@@ -15,6 +15,8 @@ use walrus_types::NodeId;
 pub enum NetworkFault {
     /// Bytes wait until the fault ends.
     Cut(Direction),
+    /// New connections to the nodes are closed at once.
+    Unreachable,
     /// Bytes arrive later, by one to two times this.
     Delay(Duration),
     /// Connections are reset after this average time.
@@ -63,10 +65,16 @@ impl Active {
             NetworkFault::Cut(Direction::In) => arrives,
             NetworkFault::Cut(Direction::Out) => leaves,
             NetworkFault::Cut(Direction::Both) => leaves || arrives,
+            NetworkFault::Unreachable => false,
             // These do not divide the cluster: they also affect connections between the named nodes.
             _ => from != to && (is_inside(from) || is_inside(to)),
         };
         hits.then_some(self.fault)
+    }
+
+    /// Whether it keeps new connections from this node.
+    pub fn shuts(&self, node: NodeId) -> bool {
+        self.fault == NetworkFault::Unreachable && self.nodes.contains(&node)
     }
 
     /// When bytes that arrive now may be forwarded, if the node is throttled.

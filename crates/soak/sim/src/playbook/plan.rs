@@ -174,6 +174,7 @@ fn no_fault(action: &Action) -> Option<&'static str> {
         Fault::Upgrade { .. } | Fault::FinishUpgrade => {
             Some("all simulated nodes have the same version")
         }
+        Fault::Unreachable => Some("the opening of connections is not simulated"),
         Fault::Throttle { .. } => Some("bandwidth is not simulated"),
         Fault::AddDisk | Fault::ReplaceDisk => Some("further disks are not simulated"),
         Fault::FullDisk => Some("full disks are not simulated"),
