@@ -118,8 +118,10 @@ struct Tally {
 }
 
 impl Reach {
+    /// A node that was unreachable `before` stays so until somebody reaches it. Otherwise each node
+    /// that starts, and has no evidence yet, would end the majority for a while.
     #[must_use]
-    pub fn of(witnesses: &[Witness<'_>]) -> Self {
+    pub fn of(witnesses: &[Witness<'_>], before: &Self) -> Self {
         let mut tallies: BTreeMap<(NodeId, BrokerEpoch), Tally> = BTreeMap::new();
         for dial in witnesses.iter().filter_map(|witness| witness.dials).flatten() {
             let tally = tallies.entry((dial.node, dial.broker_epoch)).or_default();
@@ -132,7 +134,8 @@ impl Reach {
         for Witness { node, broker_epoch, dials } in witnesses {
             let Tally { worked, failed } =
                 tallies.get(&(*node, *broker_epoch)).copied().unwrap_or_default();
-            if 2 * failed >= witnesses.len() {
+            let remains = before.unreachable.contains(node) && failed > 0 && worked == 0;
+            if 2 * failed >= witnesses.len() || remains {
                 reach.unreachable.insert(*node);
             } else if worked > 0 {
                 has_alternative = true;

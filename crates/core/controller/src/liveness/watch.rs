@@ -299,13 +299,13 @@ impl Watch {
 
     /// To which nodes the others can open connections.
     #[must_use]
-    pub fn reach(&self, now: UptimeMs) -> Reach {
+    pub fn reach(&self, before: &Reach, now: UptimeMs) -> Reach {
         let mut witnesses = Vec::new();
         for (node, seen) in self.nodes.iter().filter(|(_, seen)| self.is_well(seen, now)) {
             let dials = seen.beat.dials.as_deref();
             witnesses.push(Witness { node: *node, broker_epoch: seen.broker_epoch, dials });
         }
-        Reach::of(&witnesses)
+        Reach::of(&witnesses, before)
     }
 
     /// The nodes to fence now. Call this several times per TTL. A fence is returned again until the

@@ -36,7 +36,7 @@ pub fn unreachable(id: NodeId, address: &str, leads: u32) -> Finding {
     let what = format!("most nodes cannot connect to {id} at {address}");
     let next = format!(
         "check where {address} leads, and the firewall and peer.pem of {id}; it gets leaders again \
-         30 s after connections work"
+         about 30 s after connections work"
     );
     if leads == 0 {
         return warning(CODE, id, format!("{what}, so other nodes lead in its place")).next(next);

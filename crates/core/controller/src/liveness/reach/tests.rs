@@ -12,12 +12,16 @@ fn dials(signs: &str) -> Vec<Dial> {
 
 /// One word for each node from 1 on: its dials, or `old`.
 fn reach(text: &str) -> Reach {
+    reach_after(text, &Reach::default())
+}
+
+fn reach_after(text: &str, before: &Reach) -> Reach {
     let all: Vec<_> = text.split(' ').map(|word| (word != "old").then(|| dials(word))).collect();
     let mut witnesses = Vec::new();
     for (id, dials) in (1..).zip(&all) {
         witnesses.push(Witness { node: NodeId(id), broker_epoch: EPOCH, dials: dials.as_deref() });
     }
-    Reach::of(&witnesses)
+    Reach::of(&witnesses, before)
 }
 
 fn ids(nodes: &BTreeSet<NodeId>) -> String {
@@ -42,13 +46,21 @@ fn a_node_is_unreachable_only_if_most_others_say_so_and_another_is_reached() {
 }
 
 #[test]
+fn a_node_stays_unreachable_while_a_new_witness_has_no_evidence() {
+    let before = reach(".+ -.");
+    assert_eq!(ids(&reach_after(".++ -.+ .+.", &before).unreachable), "1");
+    assert_eq!(ids(&reach_after(".++ -.+ ++.", &before).unreachable), "");
+    assert_eq!(ids(&reach(".++ -.+ .+.").unreachable), "");
+}
+
+#[test]
 fn a_node_is_unproven_until_another_has_reached_its_present_broker_epoch() {
     assert_eq!(ids(&reach(".+. +.. ++.").unproven), "3");
     assert_eq!(ids(&reach(".++ old old").unproven), "", "nobody could prove the first");
     let earlier = dials(".+");
     let first = Witness { node: NodeId(1), broker_epoch: EPOCH, dials: Some(&earlier) };
     let restarted = Witness { node: NodeId(2), broker_epoch: BrokerEpoch(2), dials: None };
-    assert_eq!(ids(&Reach::of(&[first, restarted]).unproven), "2");
+    assert_eq!(ids(&Reach::of(&[first, restarted], &Reach::default()).unproven), "2");
 }
 
 #[test]

@@ -32,7 +32,7 @@ impl ControllerState {
         let Some(ActiveTerm { watch, reach, .. }) = active.as_mut() else {
             return Reach::default();
         };
-        *reach = watch.reach(now);
+        *reach = watch.reach(reach, now);
         reach.clone()
     }
 
