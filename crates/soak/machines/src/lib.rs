@@ -32,7 +32,7 @@ mod world;
 pub use bucket::{Bucket, BucketFaults};
 pub use disks::{Drive, DriveFaults};
 pub use machine::Machine;
-pub use network::Link;
+pub use network::{Firewall, Link};
 pub use process::Process;
 pub use start::{Stuck, simulate};
 pub use world::World;

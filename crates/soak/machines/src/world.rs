@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use walrus_types::chance::Chance;
 
 use crate::{
-    Bucket, Link, Machine,
+    Bucket, Firewall, Link, Machine,
     network::Network,
     threads::{Thread, Threads},
     timeline::Timeline,
@@ -61,6 +61,11 @@ impl World {
     /// Sets how packets travel from one machine to another. The other direction stays as it is.
     pub fn set_link(&self, from: IpAddr, to: IpAddr, link: Link) {
         self.network.set_link(from, to, link);
+    }
+
+    /// Sets what a machine does with new connections of other machines.
+    pub fn set_firewall(&self, machine: IpAddr, firewall: Firewall) {
+        self.network.set_firewall(machine, firewall);
     }
 
     /// Resets the connections between two machines, as a firewall that forgets them does.

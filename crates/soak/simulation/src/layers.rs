@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use walrus_machines::{BucketFaults, DriveFaults, Link, Machine, World};
+use walrus_machines::{BucketFaults, DriveFaults, Firewall, Link, Machine, World};
 
 use crate::node::DATA;
 
@@ -28,6 +28,10 @@ pub(crate) enum Layer {
         from: IpAddr,
         to: IpAddr,
         link: Link,
+    },
+    Firewall {
+        machine: IpAddr,
+        firewall: Firewall,
     },
     /// A fault of the drive with the data directory.
     Drive {
@@ -75,6 +79,9 @@ impl Layers {
             Layer::Link { from, to, .. } => {
                 self.world.set_link(*from, *to, link_between([*from, *to], &lasting));
             }
+            Layer::Firewall { machine, .. } => {
+                self.world.set_firewall(*machine, firewall_of(*machine, &lasting));
+            }
             Layer::Drive { machine, .. } => {
                 let drive = machine.drive(Path::new(DATA)).expect("each node has this drive");
                 drive.set_faults(drive_faults(machine.address(), &lasting));
@@ -112,6 +119,18 @@ fn link_between(ends: [IpAddr; 2], lasting: &BTreeMap<u64, Layer>) -> Link {
         }
     }
     if delay.is_zero() { Link::Healthy } else { Link::Slow(delay) }
+}
+
+fn firewall_of(address: IpAddr, lasting: &BTreeMap<u64, Layer>) -> Firewall {
+    let mut worst = Firewall::Accepts;
+    for layer in lasting.values() {
+        if let Layer::Firewall { machine, firewall } = layer
+            && *machine == address
+        {
+            worst = worst.max(*firewall);
+        }
+    }
+    worst
 }
 
 fn drive_faults(address: IpAddr, lasting: &BTreeMap<u64, Layer>) -> DriveFaults {

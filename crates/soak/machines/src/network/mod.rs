@@ -19,7 +19,7 @@ use tokio::io::ReadBuf;
 use walrus_host::machine::{Connection, Listener};
 use walrus_types::chance::Chance;
 
-pub use self::tcp::Link;
+pub use self::tcp::{Firewall, Link};
 use self::{
     socket::{Ends, Reading, SocketId},
     tcp::Tcp,
@@ -75,6 +75,10 @@ impl Network {
 
     pub(crate) fn set_link(&self, from: IpAddr, to: IpAddr, link: Link) {
         self.with(|tcp| tcp.set_link(from, to, link));
+    }
+
+    pub(crate) fn set_firewall(&self, machine: IpAddr, firewall: Firewall) {
+        self.with(|tcp| tcp.set_firewall(machine, firewall));
     }
 
     pub(crate) fn reset(&self, first: IpAddr, second: IpAddr) {

@@ -40,6 +40,15 @@ pub enum Link {
     Cut,
 }
 
+/// What a machine does with new connections of other machines. Open ones are not affected.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
+pub enum Firewall {
+    #[default]
+    Accepts,
+    Refuses,
+    Drops,
+}
+
 #[derive(Debug)]
 struct Port {
     owner: ProcessId,
@@ -52,6 +61,7 @@ pub(super) struct Tcp {
     random: Chance,
     now: Duration,
     links: BTreeMap<(IpAddr, IpAddr), Link>,
+    firewalls: BTreeMap<IpAddr, Firewall>,
     switched_off: BTreeSet<IpAddr>,
     ports: BTreeMap<SocketAddr, Port>,
     sockets: BTreeMap<SocketId, Socket>,
@@ -225,6 +235,7 @@ impl Tcp {
             random,
             now: Duration::ZERO,
             links: BTreeMap::new(),
+            firewalls: BTreeMap::new(),
             switched_off: BTreeSet::new(),
             ports: BTreeMap::new(),
             sockets: BTreeMap::new(),
@@ -250,6 +261,10 @@ impl Tcp {
 
     pub(super) fn set_link(&mut self, from: IpAddr, to: IpAddr, link: Link) {
         self.links.insert((from, to), link);
+    }
+
+    pub(super) fn set_firewall(&mut self, machine: IpAddr, firewall: Firewall) {
+        self.firewalls.insert(machine, firewall);
     }
 
     pub(super) fn reset_between(&mut self, first: IpAddr, second: IpAddr) {
@@ -307,7 +322,10 @@ impl Tcp {
         let to = socket.ends.peer.ip();
         let is_unknown_there = socket.other.is_none_or(|other| !self.sockets.contains_key(&other));
         let needs_reply = is_unknown_there || matches!(packet, Packet::Probe);
+        let is_dropped =
+            matches!(packet, Packet::Connect) && self.firewall(from, to) == Firewall::Drops;
         !self.switched_off.contains(&to)
+            && !is_dropped
             && self.link(from, to) != Link::Cut
             && (!needs_reply || self.link(to, from) != Link::Cut)
     }
@@ -350,7 +368,8 @@ impl Tcp {
 
     fn shake_hands(&mut self, client: SocketId) {
         let Ends { local, peer } = self.socket(client).ends;
-        let Some(port) = self.ports.get(&peer) else {
+        let is_accepted = self.firewall(local.ip(), peer.ip()) == Firewall::Accepts;
+        let Some(port) = self.ports.get(&peer).filter(|_| is_accepted) else {
             return self.fail(client, ErrorKind::ConnectionRefused);
         };
         let ends = Ends { local: peer, peer: local };
@@ -412,6 +431,10 @@ impl Tcp {
 
     fn link(&self, from: IpAddr, to: IpAddr) -> Link {
         self.links.get(&(from, to)).copied().unwrap_or_default()
+    }
+
+    fn firewall(&self, from: IpAddr, to: IpAddr) -> Firewall {
+        self.firewalls.get(&to).filter(|_| from != to).copied().unwrap_or_default()
     }
 
     fn free_port(&mut self, machine: IpAddr) -> SocketAddr {

@@ -7,7 +7,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 use walrus_host::net::{TcpListener, TcpStream};
-use walrus_machines::{Link, Machine, Process, World, simulate};
+use walrus_machines::{Firewall, Link, Machine, Process, World, simulate};
 
 use crate::support::{ADDRESS, HOUR, SECOND, block_on, machine, start};
 
@@ -76,6 +76,26 @@ fn bytes_arrive_whole_and_in_order_over_a_link_that_is_cut_and_healed() {
             let mut rest = vec![0; sent.len() - received.len()];
             stream.read_exact(&mut rest).await.unwrap();
             assert!([received, rest].concat() == sent);
+        });
+    });
+    ended.unwrap();
+}
+
+#[test]
+fn a_firewall_stops_new_connections_and_spares_open_ones() {
+    let ended = simulate(1, |world| {
+        serve(&machine(world), vec![7]);
+        block_on(async {
+            let mut stream = TcpStream::connect(SERVER).await.unwrap();
+            world.set_firewall(ADDRESS, Firewall::Refuses);
+            let refused = TcpStream::connect(SERVER).await.unwrap_err();
+            assert_eq!(refused.kind(), ErrorKind::ConnectionRefused);
+            world.set_firewall(ADDRESS, Firewall::Drops);
+            stream.write_u8(1).await.unwrap();
+            timeout(10 * SECOND, TcpStream::connect(SERVER)).await.unwrap_err();
+            assert_eq!(stream.read_u8().await.unwrap(), 7);
+            world.set_firewall(ADDRESS, Firewall::Accepts);
+            TcpStream::connect(SERVER).await.unwrap();
         });
     });
     ended.unwrap();

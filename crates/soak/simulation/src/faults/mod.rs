@@ -22,7 +22,7 @@ use walrus_types::chance::Chance;
 
 use self::{
     network::Outage,
-    process::{Blow, Starving},
+    process::{Blow, Starving, starve},
     storage::{
         BucketTrouble::{Fails, Silent, Slow},
         DriveTrouble, bucket,
@@ -73,8 +73,7 @@ impl Fault {
             Self::Stop { ref target, for_ms } => process::stop(act, target, for_ms).await?,
             Self::Pause { ref target, for_ms } => process::pause(act, target, for_ms).await,
             Self::StarveThread { ref target, thread, stall_ms, for_ms, down_ms, rolls } => {
-                let starving = Starving { thread, stall_ms, for_ms, down_ms, rolls };
-                process::starve(act, target, starving).await?;
+                starve(act, target, Starving { thread, stall_ms, for_ms, down_ms, rolls }).await?;
             }
             Self::ClockJump { ref target, ahead_ms, for_ms } => {
                 clock::jump(act, target, ahead_ms, for_ms).await;
@@ -90,6 +89,9 @@ impl Fault {
             }
             Self::CutClients { ref target, direction, for_ms } => {
                 network::disturb(act, target, Outage::Clients(direction), for_ms).await;
+            }
+            Self::Unreachable { ref target, for_ms, refuses, judged } => {
+                network::shut(act, target, for_ms, refuses, judged).await?;
             }
             Self::SlowLinks { ref target, delay_ms, for_ms } => {
                 network::disturb(act, target, Outage::Slow { delay_ms }, for_ms).await;

@@ -3,9 +3,10 @@
 use std::{net::IpAddr, rc::Rc, time::Duration};
 
 use tokio::time::{Instant, sleep};
-use walrus_machines::{Link, World};
+use walrus_machines::{Firewall, Link, World};
 
 use crate::{
+    checks::unreachable,
     cluster::Cluster,
     layers::Layer,
     node::Node,
@@ -13,6 +14,7 @@ use crate::{
         act::{Act, sleep_ms},
         target::{others, wrapping},
     },
+    outcome::Failure,
     scenario::{faults::Direction, operations::Target},
 };
 
@@ -58,6 +60,25 @@ pub(super) async fn flap(act: &Act<'_>, target: &Target, every: Duration, for_ms
         drop(laid);
         sleep(every).await;
     }
+}
+
+/// Lets no new connection reach the target.
+pub(super) async fn shut(
+    act: &Act<'_>,
+    target: &Target,
+    for_ms: u64,
+    refuses: bool,
+    judged: bool,
+) -> Result<(), Failure> {
+    let node = target.node(&act.run.cluster).await;
+    let firewall = if refuses { Firewall::Refuses } else { Firewall::Drops };
+    let _laid = act.run.layers.lay([Layer::Firewall { machine: node.machine.address(), firewall }]);
+    act.took_effect_on(&node);
+    sleep_ms(for_ms).await;
+    if judged {
+        Box::pin(unreachable::judge(act.run, &node)).await?;
+    }
+    Ok(())
 }
 
 pub(super) async fn reset(act: &Act<'_>, target: &Target) {

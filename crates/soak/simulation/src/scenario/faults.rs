@@ -74,6 +74,17 @@ pub(crate) enum Fault {
         direction: Direction,
         for_ms: u64,
     },
+    /// Nobody can open a new connection to the target. Its open connections and its own new ones work.
+    Unreachable {
+        target: Target,
+        for_ms: u64,
+        /// Attempts are refused instead of ignored.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        refuses: bool,
+        /// At the end, other nodes must have taken its roles. That needs 40 s without other faults.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        judged: bool,
+    },
     /// Delays each packet from and to the targets by up to `delay_ms`.
     SlowLinks {
         target: Target,
@@ -182,6 +193,7 @@ impl Fault {
             | Self::CutLink { target, .. }
             | Self::Bridge { target, .. }
             | Self::CutClients { target, .. }
+            | Self::Unreachable { target, .. }
             | Self::SlowLinks { target, .. }
             | Self::ResetConnections { target }
             | Self::Flap { target, .. } => Some(target),

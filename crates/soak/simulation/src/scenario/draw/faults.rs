@@ -89,6 +89,13 @@ const WITH_SEVERAL_NODES: &[Draw] = &[
         for_ms: dice.span_ms(),
     },
     |dice| Fault::Bridge { target: dice.node(), for_ms: dice.span_ms() },
+    // The other nodes need up to 22 s to notice it.
+    |dice| Fault::Unreachable {
+        target: dice.node(),
+        for_ms: dice.random.between(2000, 30_000),
+        refuses: dice.random.one_in(2),
+        judged: false,
+    },
     |dice| Fault::Flap {
         target: part(dice),
         every_ms: dice.random.between(50, 1500),
