@@ -85,8 +85,13 @@ fn the_first_of_three_comes_back_empty_and_gets_its_vote_and_its_copies_again() 
     let events = cluster.node(2).ctl(&["event", "list", "--kind", "operation"])?.text()?;
     ensure!(events.contains("cluster.replace-lost-disk: n1 has started with an empty"), "{events}");
 
-    // The new node is now needed for the quorum.
+    // The fence of another node needs the vote of the new one.
     cluster.node_mut(2).kill()?;
+    cluster.node(1).admin().until_contains("/v1/nodes", "\"fenced\"")?;
+    cluster
+        .node(1)
+        .admin()
+        .until_document("/v1/cluster", |all| all["segments"]["leaderless"] == 0)?;
     load::read(&cluster.node(1).cluster(), &topics, &history).map(drop)
 }
 
