@@ -3,7 +3,7 @@
 use clap::Subcommand;
 use walrus_types::{NodeId, units};
 
-use super::order::{Follow, Planned};
+use super::order::{Consent, Follow, Planned};
 
 /// `walrusctl node`.
 #[derive(Debug, Subcommand)]
@@ -40,11 +40,43 @@ Example:
     Ready,
     /// Check whether the node on this machine may stop, without a login
     ///
-    /// For stop hooks: exit status 0 if it may, 7 if the cluster needs it. walrusctl impact says why.
+    /// For stop hooks: exit status 0 if it may, 7 if the cluster needs it. A yes takes the stop lock:
+    /// no other node gets one until this node is back, or for five minutes. To only look, use
+    /// walrusctl impact.
     #[command(after_help = "\
 Example:
   walrusctl node may-stop --wait --timeout 1h")]
     MayStop(Follow),
+    /// Let a node that waits in its stop hook stop, although the cluster needs it
+    ///
+    /// The plan shows what stops with it. No acknowledged record is lost.
+    #[command(after_help = "\
+Examples:
+  walrusctl node release 1 --dry-run
+  walrusctl node release 1 --confirm=1 --reason 'its machine is switched off'")]
+    Release {
+        /// Node ID, like 1 or n1
+        #[arg(value_name = "NODE")]
+        node: NodeId,
+        /// Repeat the node ID to skip the confirmation prompt
+        #[arg(long, value_name = "NODE")]
+        confirm: Option<NodeId>,
+        /// Confirmation, dry run and reason.
+        #[command(flatten)]
+        consent: Consent,
+    },
+    /// Give back the stop lock of a node that will not stop after all
+    #[command(after_help = "\
+Example:
+  walrusctl node unlock 1 --yes")]
+    Unlock {
+        /// Node ID, like 1 or n1
+        #[arg(value_name = "NODE")]
+        node: NodeId,
+        /// Confirmation, dry run and reason.
+        #[command(flatten)]
+        consent: Consent,
+    },
     /// Drain a node: move its partitions away and place nothing new on it
     ///
     /// The node keeps serving clients. It stays drained, also after a restart, until node undrain.

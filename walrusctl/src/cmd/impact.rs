@@ -27,7 +27,8 @@ const POLL_EVERY: Duration = Duration::from_secs(1);
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
 /// Why a node may not stop. Its probe needs no login, and so it gives no details.
-const NEEDED: &str = "the cluster needs this node now; walrusctl impact says why";
+const NEEDED: &str =
+    "the cluster needs this node now; its log and walrusctl cluster health say why";
 
 /// Shows what would stop, or be at risk, without some nodes.
 ///
@@ -43,7 +44,7 @@ pub(super) async fn run(args: Impact, client: &Client, console: &Console) -> Res
     let impact = loop {
         let may_wait = follow.wait && !deadline.is_past();
         match ask(client, &nodes, accept_unreplicated).await {
-            Ok(impact) if may_wait && !impact.safe => pauses.pause(reasons(&impact)).await,
+            Ok(impact) if may_wait && !impact.safe => pauses.pause(impact.reasons()).await,
             Err(why) if may_wait && why.is_passing() => pauses.pause(why.to_string()).await,
             result => break result?,
         }
@@ -52,7 +53,7 @@ pub(super) async fn run(args: Impact, client: &Client, console: &Console) -> Res
     if impact.safe { Ok(()) } else { Err(not_safe(follow)) }
 }
 
-/// Asks the node of the first endpoint whether it may stop.
+/// Asks the node of the first endpoint whether it may stop. A yes takes the stop lock.
 ///
 /// # Errors
 /// It may not.
@@ -136,11 +137,6 @@ async fn estimate_from_health(
     let safe = stops.is_empty() && risks.is_empty();
     let notes = vec!["an older node has answered, so min.insync.replicas was not checked".into()];
     Ok(Some(NodeImpact { nodes: vec![node], safe, stops, risks, notes }))
-}
-
-/// Why it is not safe to stop the nodes, in one line.
-pub(super) fn reasons(impact: &NodeImpact) -> String {
-    [&impact.stops[..], &impact.risks[..]].concat().join("; ")
 }
 
 /// The pauses between the requests of a command that waits until nodes may stop.

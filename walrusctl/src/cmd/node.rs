@@ -129,6 +129,12 @@ pub(super) async fn run(
             console.show(&told, |_| format!("{node} is active\n"))
         }
         cli::Node::MayStop(wait) => super::impact::may_stop(wait, client, console).await,
+        cli::Node::Release { node, confirm, consent } => {
+            super::gate::release(node, confirm, &consent, client, console).await
+        }
+        cli::Node::Unlock { node, consent } => {
+            super::gate::unlock(node, &consent, client, console).await
+        }
         cli::Node::Remove(cli::Remove { node, confirm, how }) => {
             let confirm = confirm.map(|node| node.0.to_string());
             let asked = Asked::by_name(Wanted::Remove { node }, confirm, how);

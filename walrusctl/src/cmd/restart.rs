@@ -1,6 +1,6 @@
 //! `walrusctl cluster restart`: restarts one node after the other, with a command of the user.
 //!
-//! For each node it waits until `impact` allows the stop, runs the command, and waits until the
+//! For each node it waits until it gets the stop lock, runs the command, and waits until the
 //! node serves again and has passed the tests of the others. The controller comes last, so that the
 //! cluster elects a new one only once.
 
@@ -8,10 +8,12 @@ use std::{fmt::Display, io, process::Command};
 
 use serde::Serialize;
 use tokio::time::sleep;
+use uuid::Uuid;
 use walrus_admin_api::{
-    Endpoint, Kind,
+    Code, Endpoint, Kind,
     cluster::{ClusterStatus, ProcessState},
     finding::{Finding, FindingCode, Object},
+    gate::{GateAction, GateRequest},
     health::{ClusterHealth, Verdict},
     in_shell,
     node::Node,
@@ -19,11 +21,14 @@ use walrus_admin_api::{
     preview::Preview,
     probe::ProbeKind,
 };
-use walrus_admin_client::Client;
+use walrus_admin_client::{Client, ClientError};
 use walrus_diagnosis::health::probes::{Address, Probes};
 use walrus_types::NodeId;
 
-use super::impact::{self, Pauses, reasons};
+use super::{
+    gate,
+    impact::{self, Pauses},
+};
 use crate::{
     cli::Restart,
     consent::Proposal,
@@ -53,7 +58,8 @@ pub(super) async fn run(args: Restart, client: &Client, console: &Console) -> Re
         return Err(failure.next("put {node} or {host} into it"));
     }
     // The given endpoint is down during its own restart, so the client needs those of all nodes.
-    let restarter = Restarter { client: client.with_registered().await, console, args };
+    let client = client.with_registered().await;
+    let restarter = Restarter { client, console, args, holder: Uuid::new_v4().to_string() };
     let mut preview = Preview::empty(Danger::Moderate).unknown("what the command does on a node");
     let plan = ClusterRestart { nodes: restarter.plan(&mut preview).await?, done: false };
     let proposal =
@@ -76,6 +82,8 @@ struct Restarter<'a> {
     client: Client,
     console: &'a Console,
     args: Restart,
+    /// The name under which this run takes the stop lock.
+    holder: String,
 }
 
 impl Restarter<'_> {
@@ -101,7 +109,7 @@ impl Restarter<'_> {
             if !impact.stops.is_empty() {
                 let next = "add nodes or replicas; --accept-unreplicated lets topics with one \
                             replica stop";
-                return Err(not_safe(format!("without {id}, {}", reasons(&impact))).next(next));
+                return Err(not_safe(format!("without {id}, {}", impact.reasons())).next(next));
             }
             // The command may contain secrets, so it stays out of the result and the journal.
             self.console.note(format_args!("  {id}: {}", self.command_for(node)?));
@@ -152,10 +160,9 @@ impl Restarter<'_> {
             let Some(node) = in_order(&status).find(|node| left.contains(&node.node)) else {
                 return Err(not_safe("a node was removed meanwhile"));
             };
-            let id = node.node;
-            let why = match impact::ask(&self.client, &[id], self.args.accept_unreplicated).await {
-                Ok(impact) if impact.safe => return Ok(node.clone()),
-                Ok(impact) => format!("without {id}, {}", reasons(&impact)),
+            let why = match self.take_lock(node.node).await {
+                Ok(None) => return Ok(node.clone()),
+                Ok(Some(why)) => why,
                 Err(why) if why.is_passing() => why.to_string(),
                 Err(why) => return Err(why.into()),
             };
@@ -164,6 +171,41 @@ impl Restarter<'_> {
             }
             pauses.pause(why).await;
         }
+    }
+
+    /// Returns why the node may not stop, unless this run has the lock for it now.
+    async fn take_lock(&self, id: NodeId) -> Result<Option<String>, ClientError> {
+        let accept_unreplicated = self.args.accept_unreplicated;
+        let request = GateRequest {
+            holder: self.holder.clone(),
+            // The command has this long to stop the node.
+            seconds: self.args.timeout.as_secs(),
+            accept_unreplicated,
+            ..GateRequest::new(id, GateAction::Lock)
+        };
+        let why = match gate::send(&self.client, &request).await {
+            Ok(answer) if answer.may_stop => return Ok(None),
+            Ok(answer) => return Ok(Some(answer.reason.unwrap_or_default())),
+            Err(why) => why,
+        };
+        // A node of 0.3.0 or older has no lock, and a viewer may not take one. Both could restart
+        // nodes before there was a lock.
+        let code = why.refusal().map(|refusal| refusal.code);
+        if !matches!(code, Some(Code::NotFound | Code::OlderNodes | Code::NoRight)) {
+            return Err(why);
+        }
+        let impact = impact::ask(&self.client, &[id], accept_unreplicated).await?;
+        if !impact.safe {
+            return Ok(Some(format!("without {id}, {}", impact.reasons())));
+        }
+        self.console.note(format_args!("warning: {id} restarts without the stop lock: {why}"));
+        Ok(None)
+    }
+
+    /// Gives the lock back after a command that has failed, so that the restart can be repeated.
+    async fn give_lock_back(&self, id: NodeId) {
+        // A node that does not respond counts as down anyway, and its lock expires.
+        drop(gate::send(&self.client, &GateRequest::new(id, GateAction::Unlock)).await);
     }
 
     /// Runs the command for a node, and waits for its end.
@@ -180,7 +222,11 @@ impl Restarter<'_> {
         let deadline = self.step_deadline();
         loop {
             if let Some(status) = child.try_wait().map_err(|why| failed(why.to_string()))? {
-                return if status.success() { Ok(()) } else { Err(failed(status.to_string())) };
+                if status.success() {
+                    return Ok(());
+                }
+                self.give_lock_back(node.node).await;
+                return Err(failed(status.to_string()));
             }
             // The command may be in the middle of an upgrade, so it is not killed.
             if deadline.is_past() {

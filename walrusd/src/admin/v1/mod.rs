@@ -14,6 +14,7 @@
 //! | `bucket.rs` | `/v1/bucket` and its tasks |
 //! | `operations.rs` | `/v1/plans`, `/v1/operations` |
 //! | `edits.rs` | `/v1/definition`, `/v1/settings`, `/v1/edits`, `/v1/impact` |
+//! | `gate.rs` | `/v1/gate` |
 //! | `playbooks/` | `/v1/playbooks` |
 //! | `users.rs`, `rules.rs`, `revocations.rs` | `/v1/users`, `/v1/tokens`, `/v1/rules`, `/v1/revocations` |
 //!
@@ -29,6 +30,7 @@ mod cluster;
 mod disks;
 mod edits;
 mod events;
+mod gate;
 mod gc;
 mod groups;
 mod history;
@@ -355,6 +357,12 @@ routes! {
         .query(number("accept_unreplicated", (0, 1), "1: topics with the replication factor 1 may stop"))
         .returns::<api::impact::NodeImpact>()
     }
+    // A release needs more: see `gate.rs`.
+    POST "/v1/gate" Operator gate::request {
+        "Takes the stop lock for a node, gives it back, or releases a node that waits; can be repeated"
+        .takes::<api::gate::GateRequest>()
+        .returns::<api::gate::GateAnswer>()
+    }
     GET "/v1/operations" Viewer operations::list {
         "Running operations and the last finished ones"
         .returns::<api::operation::OperationList>()
@@ -391,6 +399,11 @@ routes! {
         "Creates a user, or changes password or role"
         .takes::<api::security::UserRequest>()
         .returns::<api::security::User>()
+    }
+    POST "/v1/users/{user}/compare" Admin users::compare_password {
+        "Says whether a user has this password; changes nothing"
+        .takes::<api::security::PasswordQuestion>()
+        .returns::<api::security::PasswordComparison>()
     }
     POST "/v1/users/{user}/delete" Admin users::delete {
         "Deletes a user and ends its connections"

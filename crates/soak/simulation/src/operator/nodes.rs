@@ -3,7 +3,11 @@
 use std::{path::Path, rc::Rc, time::Duration};
 
 use tokio::time::{Instant, sleep};
-use walrus_admin_api::{impact::NodeImpact, operation::OperationState, plan::Wanted};
+use walrus_admin_api::{
+    gate::{GateAction, GateAnswer, GateRequest},
+    operation::OperationState,
+    plan::Wanted,
+};
 use walrus_metadata::{Metadata, NodeState};
 use walrus_types::NodeId;
 
@@ -180,10 +184,15 @@ pub(super) async fn rolling_restart(act: &Act<'_>) -> Result<(), Failure> {
 }
 
 async fn may_stop(run: &Run, id: NodeId) -> Result<(), Failure> {
-    let path = format!("/v1/impact?nodes={}&accept_unreplicated=1", id.0);
+    let request = GateRequest {
+        holder: "simulation".to_owned(),
+        accept_unreplicated: true,
+        ..GateRequest::new(id, GateAction::Lock)
+    };
     let attempt = async || {
-        let impact: NodeImpact = admin::get(run, &path).await?;
-        if impact.safe { Ok(()) } else { Err([impact.stops, impact.risks].concat().join("; ")) }
+        let answer: GateAnswer =
+            admin::send(run, "/v1/gate", &request).await.map_err(|why| why.to_string())?;
+        answer.reason.map_or(Ok(()), Err)
     };
     eventually(run, Rule::Recovery, &format!("{id} may stop"), attempt).await
 }
