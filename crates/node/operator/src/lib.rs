@@ -36,6 +36,7 @@ pub mod disks;
 pub mod edits;
 pub mod events;
 pub mod gate;
+mod gate_memory;
 pub mod health;
 pub mod history;
 pub mod history_files;

@@ -8,11 +8,12 @@
 use std::{net::SocketAddr, time::Duration};
 
 use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tracing::warn;
 use walrus_broker::Broker;
 use walrus_config::HostPort;
 use walrus_host::net::lookup_host;
 
-use super::MEMORY;
+use crate::gate_memory::MEMORY;
 
 const TRY_EVERY: Duration = Duration::from_secs(1);
 /// While the address works and no hook waits, this only follows a service that was created again.
@@ -23,13 +24,7 @@ const ADDRESSES_MAX: usize = 2;
 
 /// Counts the failed connections, for ever.
 pub(super) async fn watch(broker: &Broker, address: &HostPort) {
-    // An address that has never worked proves nothing: it may be misspelt.
-    let mut working = loop {
-        if let Some(found) = find(broker, address, None).await {
-            break found;
-        }
-        sleep(TRY_EVERY).await;
-    };
+    let mut working = first_contact(broker, address).await;
     let mut refresh_at = Instant::now();
     loop {
         let now = Instant::now();
@@ -51,6 +46,25 @@ pub(super) async fn watch(broker: &Broker, address: &HostPort) {
             }
         }
         sleep_until(now + TRY_EVERY).await;
+    }
+}
+
+/// Waits until the address leads to this process. One that has never done so proves nothing: it may
+/// be misspelt, or the network may not let a pod reach its own service.
+async fn first_contact(broker: &Broker, address: &HostPort) -> SocketAddr {
+    let mut warn_at = Some(Instant::now() + REFRESH_EVERY);
+    loop {
+        if let Some(found) = find(broker, address, None).await {
+            return found;
+        }
+        if warn_at.take_if(|at| *at <= Instant::now()).is_some() {
+            warn!(
+                %address,
+                "node.gate-address does not lead to this node, so a stop hook will not notice that \
+                 its pod is gone; walrusctl node release ends such a wait"
+            );
+        }
+        sleep(TRY_EVERY).await;
     }
 }
 

@@ -5,33 +5,30 @@
 //! a lock counted as down. Of two nodes that do this at once, the later one in the metadata log sees
 //! the lock of the earlier one, so they never both get a yes.
 //!
-//! `memory.rs` has the exceptions, and `address.rs` collects the evidence for one of them.
+//! `gate_memory.rs` has the exceptions, and `address.rs` collects the evidence for one of them.
 
 mod address;
-mod memory;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 use walrus_admin_api::{
     ApiError, Code,
-    finding::Finding,
     gate::{GateAction, GateAnswer, GateRequest},
 };
 use walrus_broker::ask::{self, AskError};
-use walrus_diagnosis::health::troubles;
 use walrus_host::{PerProcess, random};
 use walrus_metadata::{
     Command, ConfigResource, NodeState, Reply, STOP_LOCK_CONFIG, SetConfigs, stop_lock_config,
 };
-use walrus_types::{NodeId, TimestampMs};
+use walrus_types::TimestampMs;
 
-use self::memory::{Holder, Memory};
 use crate::{
-    Operator, State, impact,
+    Operator, State,
+    gate_memory::{Holder, MEMORY},
+    impact,
     operations::{node_change::no_such_node, refusal::not_proposed},
     refusals::refusal,
 };
@@ -52,9 +49,6 @@ const HOLDER_BYTES_MAX: usize = 128;
 const MEMBERS_MIN: usize = 3;
 const TICK: Duration = Duration::from_secs(1);
 
-/// It belongs to the process, because a hook also asks while the node starts, and because a yes
-/// outlasts a new broker epoch.
-static MEMORY: PerProcess<Mutex<Memory>> = PerProcess::new(Mutex::default);
 /// Whoever changes the lock of this node holds it.
 static TURN: PerProcess<tokio::sync::Mutex<()>> = PerProcess::new(tokio::sync::Mutex::default);
 
@@ -147,16 +141,6 @@ pub(crate) async fn here(
             memory.allow(Holder::Released, now + YES_MIN, now);
             Ok(GateAnswer { node, may_stop: true, reason: None })
         }
-    }
-}
-
-/// What the health check says about the gate of this node.
-pub(crate) fn trouble(node: NodeId) -> Option<Finding> {
-    let now = Instant::now();
-    let memory = MEMORY.lock();
-    match memory.waits_for(now) {
-        Some(why) => Some(troubles::stop_waits(node, why)),
-        None => memory.yes(now).map(|_| troubles::stop_locked(node)),
     }
 }
 

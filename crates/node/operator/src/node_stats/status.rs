@@ -1,5 +1,6 @@
 //! What this node says of itself in the health check.
 
+use tokio::time::Instant;
 use walrus_admin_api::{
     cluster::{Identity, SelfStatus},
     health::Finding,
@@ -11,7 +12,7 @@ use walrus_diagnosis::health::{reported, troubles};
 use walrus_metadata::features::FeatureLevel;
 use walrus_wire::Api;
 
-use crate::{Operator, State, limits, transactions::held};
+use crate::{Operator, State, gate_memory, limits, transactions::held};
 
 /// The status of a node that has not opened its data.
 pub fn bare(state: &State) -> SelfStatus {
@@ -52,7 +53,7 @@ pub fn of(operator: &Operator, state: &State) -> SelfStatus {
     let mut found: Vec<_> =
         full_in_ms.and_then(|ms| troubles::disk_filling(me.node, ms)).into_iter().collect();
     found.extend(operator.client_troubles.lock().iter().cloned());
-    found.extend(crate::gate::trouble(me.node));
+    found.extend(gate_memory::MEMORY.lock().trouble(me.node, Instant::now()));
     found.extend(operator.lags.watched().troubles.iter().cloned());
     if !disk_full {
         found.extend(

@@ -1,8 +1,13 @@
-//! What a process remembers about its own stop, and what follows from that. Pure.
+//! What a process remembers about its own stop, and what follows from that for [`crate::gate`].
 
 use std::{fmt, time::Duration};
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
+use walrus_admin_api::finding::Finding;
+use walrus_diagnosis::health::troubles;
+use walrus_host::PerProcess;
+use walrus_types::NodeId;
 
 use crate::State;
 
@@ -14,9 +19,13 @@ const HOOK_SILENCE_MAX: Duration = Duration::from_secs(15);
 /// The gate address is gone after this many failed connections in a row, at most one per second.
 const ADDRESS_FAILURES_MIN: u32 = 10;
 
+/// It belongs to the process, because a hook also asks while the node starts, and because a yes
+/// outlasts a new broker epoch.
+pub(crate) static MEMORY: PerProcess<Mutex<Memory>> = PerProcess::new(Mutex::default);
+
 /// Who has got a yes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Holder {
+pub(crate) enum Holder {
     /// A program on the machine of the node.
     Hook,
     /// A caller of the admin API, with the name that it has given.
@@ -26,14 +35,14 @@ pub(super) enum Holder {
 }
 
 #[derive(Debug, Clone)]
-pub(super) struct Yes {
-    pub(super) holder: Holder,
-    pub(super) until: Instant,
+pub(crate) struct Yes {
+    pub(crate) holder: Holder,
+    pub(crate) until: Instant,
 }
 
 /// Why a node may stop whether the cluster needs it or not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Exemption {
+pub(crate) enum Exemption {
     ServesNobody,
     AddressGone,
     Released,
@@ -50,27 +59,27 @@ impl fmt::Display for Exemption {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Memory {
+pub(crate) struct Memory {
     yes: Option<Yes>,
     /// When the stop hook last got a no, and why.
     no: Option<(Instant, String)>,
-    pub(super) last_served: Option<Instant>,
+    pub(crate) last_served: Option<Instant>,
     /// Failed connections to the gate address since the last one that arrived here.
-    pub(super) address_failures: u32,
+    pub(crate) address_failures: u32,
 }
 
 impl Memory {
-    pub(super) fn yes(&self, now: Instant) -> Option<&Yes> {
+    pub(crate) fn yes(&self, now: Instant) -> Option<&Yes> {
         self.yes.as_ref().filter(|yes| now < yes.until)
     }
 
     /// Why the stop hook waits, if one does.
-    pub(super) fn waits_for(&self, now: Instant) -> Option<&str> {
+    pub(crate) fn waits_for(&self, now: Instant) -> Option<&str> {
         let (since, why) = self.no.as_ref()?;
         (now.duration_since(*since) < HOOK_SILENCE_MAX).then_some(why)
     }
 
-    pub(super) fn exemption(&self, state: &State, now: Instant) -> Option<Exemption> {
+    pub(crate) fn exemption(&self, state: &State, now: Instant) -> Option<Exemption> {
         let has_just_served = self.last_served.is_some_and(|at| now.duration_since(at) < IDLE_MIN);
         let serves_nobody = match state {
             State::Ready => false,
@@ -90,7 +99,7 @@ impl Memory {
 
     /// Remembers a yes. An earlier one keeps its holder and is never shortened, because the stop
     /// hook of a node also runs during the restart that somebody else has taken the lock for.
-    pub(super) fn allow(&mut self, holder: Holder, until: Instant, now: Instant) {
+    pub(crate) fn allow(&mut self, holder: Holder, until: Instant, now: Instant) {
         self.no = None;
         self.yes = Some(match self.yes(now) {
             Some(earlier) if holder == Holder::Hook => {
@@ -102,14 +111,22 @@ impl Memory {
     }
 
     /// Remembers a no to the stop hook. Returns whether its reason is news.
-    pub(super) fn refuse(&mut self, why: &str, now: Instant) -> bool {
+    pub(crate) fn refuse(&mut self, why: &str, now: Instant) -> bool {
         let is_news = self.waits_for(now) != Some(why);
         self.no = Some((now, why.to_owned()));
         is_news
     }
 
-    pub(super) fn forget_yes(&mut self) {
+    pub(crate) fn forget_yes(&mut self) {
         self.yes = None;
+    }
+
+    /// What the health check says about the gate of this node.
+    pub(crate) fn trouble(&self, node: NodeId, now: Instant) -> Option<Finding> {
+        match self.waits_for(now) {
+            Some(why) => Some(troubles::stop_waits(node, why)),
+            None => self.yes(now).map(|_| troubles::stop_locked(node)),
+        }
     }
 }
 
