@@ -104,8 +104,8 @@ pub struct Witness<'a> {
 pub struct Reach {
     /// Most of the other nodes cannot connect to these, so they should lead nothing.
     pub unreachable: BTreeSet<NodeId>,
-    /// Nobody has connected to these yet, so the balance gives them no leaderships. Clients may still
-    /// get the old address of such a node from a DNS cache.
+    /// These are still starting, or nobody has connected to them yet, so the balance gives them no
+    /// leaderships. Clients may still get the old address of such a node from a DNS cache.
     pub unproven: BTreeSet<NodeId>,
     /// Somebody connects to these, nobody fails to, and their own attempts are evidence.
     pub sound: BTreeSet<NodeId>,

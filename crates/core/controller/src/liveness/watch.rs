@@ -305,7 +305,11 @@ impl Watch {
             let dials = seen.beat.dials.as_deref();
             witnesses.push(Witness { node: *node, broker_epoch: seen.broker_epoch, dials });
         }
-        Reach::of(&witnesses, before)
+        let mut reach = Reach::of(&witnesses, before);
+        // A node registers while it starts, and sends heartbeats once its client port is open.
+        let starting = self.nodes.iter().filter(|(_, seen)| seen.beat.applied == 0);
+        reach.unproven.extend(starting.map(|(node, _)| *node));
+        reach
     }
 
     /// The nodes to fence now. Call this several times per TTL. A fence is returned again until the

@@ -78,6 +78,17 @@ fn silence_for_the_ttl_and_the_margin_is_fenced() {
 }
 
 #[test]
+fn a_node_that_has_registered_is_unproven_until_its_first_heartbeat() {
+    let now = UptimeMs(0);
+    let broker_epoch = BrokerEpoch(7);
+    let mut watch = Watch::take_over(TERMS, now);
+    watch.registered(NodeId(1), broker_epoch, now);
+    assert!(watch.reach(&Reach::default(), now).unproven.contains(&NodeId(1)));
+    watch.heartbeat(NodeId(1), Heartbeat { broker_epoch, applied: 9, ..Heartbeat::default() }, now);
+    assert!(watch.reach(&Reach::default(), now).unproven.is_empty());
+}
+
+#[test]
 fn a_new_controller_waits_a_whole_ttl_before_it_fences_for_silence() {
     // M6.
     check(&[("at 1100", ""), ("at 1101", "fence n1.7: no heartbeat for 1101 ms")]);
