@@ -18,14 +18,14 @@ fi
 
 # cert-manager may not have made the certificates yet.
 [ -e "$WALRUS_TLS_DIR/ca.pem" ] || unset WALRUS_TLS_DIR
-set -- --file /etc/walrus-job/definition.yaml --dry-run --answer-timeout 5s
+set -- --file /etc/walrus-job/definition.yaml
+walrusctl apply "$@" --check || exit
+[ -n "$endpoint" ] || exit 0
 "$prune" && set -- "$@" --prune
-# walrusctl reads the files before it asks a node. Without an endpoint it finds none.
-said=$(WALRUS_ENDPOINTS=$endpoint walrusctl apply "$@" 2>&1)
-status=$?
-case $status in
+said=$(walrusctl apply "$@" --dry-run --endpoint "$endpoint" --answer-timeout 5s 2>&1)
+case $? in
 0) ;;
-2 | 6) echo "$said" && exit $status ;;
+6) echo "$said" && exit 1 ;;
 # This upgrade may be the one that repairs the cluster.
-*) [ -z "$endpoint" ] || printf 'the definition was not compared with the cluster:\n%s\n' "$said" ;;
+*) printf 'the definition was not compared with the cluster:\n%s\n' "$said" ;;
 esac

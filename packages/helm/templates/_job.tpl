@@ -69,7 +69,7 @@ spec:
           args: {{- . | nindent 12 }}
           {{- end }}
           {{- include "walrus.env" $root | nindent 10 }}
-          resources: {{- include "walrus.smallResources" $root | nindent 12 }}
+          resources: {{- include "walrus.smallResources" (dict "root" $root "cpu" "100m") | nindent 12 }}
           volumeMounts:
             - {name: walrus-job, mountPath: /etc/walrus-job, readOnly: true}
             {{- include "walrus.mounts" $root | nindent 12 }}

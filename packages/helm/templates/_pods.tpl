@@ -32,8 +32,8 @@ securityContext:
 
 {{/* For containers that are no nodes. The limits stay, because defaults of walrusd follow them. */}}
 {{- define "walrus.smallResources" -}}
-requests: {cpu: 10m, memory: 32Mi}
-{{- with (.Values.resources).limits }}
+requests: {cpu: {{ .cpu }}, memory: 32Mi}
+{{- with (.root.Values.resources).limits }}
 limits: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}

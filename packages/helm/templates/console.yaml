@@ -20,7 +20,7 @@ spec:
       containers:
         - name: console
           {{- include "walrus.container" . | nindent 10 }}
-          resources: {{- include "walrus.smallResources" . | nindent 12 }}
+          resources: {{- include "walrus.smallResources" (dict "root" . "cpu" "100m") | nindent 12 }}
           command: [walrus-tui, --endpoint={{ include "walrus.host" . }}:7071]
           {{- if not $tls }}
           # Without TLS nobody can log in, so only `kubectl port-forward` reaches the console.

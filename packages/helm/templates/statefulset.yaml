@@ -68,7 +68,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
-          resources: {{- include "walrus.smallResources" . | nindent 12 }}
+          resources: {{- include "walrus.smallResources" (dict "root" . "cpu" "10m") | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/walrus}
       containers:
