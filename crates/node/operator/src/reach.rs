@@ -15,8 +15,6 @@ use walrus_diagnosis::health::reported;
 use walrus_metadata::Metadata;
 use walrus_types::{BrokerEpoch, NodeId};
 
-use crate::views::nodes::shown;
-
 const TRY_EVERY: Duration = Duration::from_secs(10);
 const TRY_AGAIN: Duration = Duration::from_secs(1);
 
@@ -86,7 +84,7 @@ impl Reach {
         let mut findings = Vec::new();
         for id in broker.controller.node_reports().undialable {
             if let Some(node) = metadata.node(id).filter(|node| node.state.serves()) {
-                let address = shown(&node.addresses.peer);
+                let address = format!("{}:{}", node.addresses.peer.host, node.addresses.peer.port);
                 findings.push(reported::unreachable(id, &address, metadata.leases_of(id)));
             }
         }

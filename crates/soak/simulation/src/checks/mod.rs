@@ -4,7 +4,6 @@
 //! |---|---|---|
 //! | derived state is a function of the log | `derived/` | responses, state files and objects with `reference.rs` |
 //! | what a running node has is readable | `readable.rs` | the drives with what consumers get |
-//! | a node that nobody can reach gives up its roles | `unreachable.rs` | the metadata with the node that is shut |
 //! | health is true | `health.rs` | the verdict with probes |
 //! | every response is one that a client can handle | `lost.rs` | a lost object with the response to a Fetch |
 //! | the bucket restores at any moment | `restore/` | a restored cluster with the log |
@@ -25,7 +24,6 @@ pub(crate) mod readable;
 mod reference;
 mod restore;
 mod stored;
-pub(crate) mod unreachable;
 
 use std::rc::Rc;
 

@@ -13,6 +13,7 @@ mod network;
 mod process;
 mod redundancy;
 mod storage;
+mod unreachable;
 mod wal;
 
 use std::{rc::Rc, time::Duration};

@@ -5,8 +5,8 @@ use std::{net::IpAddr, rc::Rc, time::Duration};
 use tokio::time::{Instant, sleep};
 use walrus_machines::{Firewall, Link, World};
 
+use super::unreachable;
 use crate::{
-    checks::unreachable,
     cluster::Cluster,
     layers::Layer,
     node::Node,
