@@ -20,6 +20,15 @@
 {{- fail "with TLS, definition, passwords and removeNodes need an administrator's certificate: name its secret in tls.admin" }}
 {{- end }}
 {{- $settings := .Values.settings | default dict }}
+{{- if and $tls (eq .Values.tls.mode "off") }}
+{{- fail "tls.mode=off would make the probes fail, which use HTTPS: to run without TLS, give no certificates" }}
+{{- end }}
+{{- range $section, $port := dict "client" 9091 "raft" 6001 "admin" 7071 }}
+{{- $given := or (get $settings (printf "%s.port" $section)) (get (get $settings $section | default dict) "port") }}
+{{- if and $given (ne (int $given) $port) }}
+{{- fail (printf "the services and probes of the chart use the port %d: remove settings.%s.port" $port $section) }}
+{{- end }}
+{{- end }}
 {{- $hasOpenMetrics := or (get $settings "admin.open-metrics") (get ($settings.admin | default dict) "open-metrics") }}
 {{- if and $needsLogin (.Values.monitoring).podMonitor (not .Values.monitoring.tokenSecret) (not $hasOpenMetrics) }}
 {{- fail "with TLS, Prometheus needs a login: give monitoring.tokenSecret, or set settings.admin.open-metrics" }}
