@@ -136,7 +136,7 @@ async fn estimate_from_health(
     }
     let safe = stops.is_empty() && risks.is_empty();
     let notes = vec!["an older node has answered, so min.insync.replicas was not checked".into()];
-    Ok(Some(NodeImpact { nodes: vec![node], safe, stops, risks, notes }))
+    Ok(Some(NodeImpact { nodes: vec![node], safe, stops, risks, notes, locked: Vec::new() }))
 }
 
 /// The pauses between the requests of a command that waits until nodes may stop.

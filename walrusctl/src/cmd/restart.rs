@@ -106,7 +106,8 @@ impl Restarter<'_> {
             let id = node.node;
             let impact = impact::ask(&self.client, &[id], self.args.accept_unreplicated).await?;
             // A risk may pass while the restart waits for it, so only what would stop counts here.
-            if !impact.stops.is_empty() {
+            // A lock passes too, and until then its node only seems to be missing.
+            if !impact.stops.is_empty() && impact.locked.is_empty() {
                 let next = "add nodes or replicas; --accept-unreplicated lets topics with one \
                             replica stop";
                 return Err(not_safe(format!("without {id}, {}", impact.reasons())).next(next));
@@ -124,8 +125,8 @@ impl Restarter<'_> {
         let mut restarted = Vec::new();
         while !left.is_empty() {
             let how_to_continue = format!(
-                "see walrusctl cluster health; to go on, repeat the command with the nodes that \
-                 are left: {}",
+                "see walrusctl cluster health, which also names a stop lock that is left; to go \
+                 on, repeat the command with the nodes that are left: {}",
                 list(&left)
             );
             self.console.goes_on(&how_to_continue);
@@ -205,7 +206,9 @@ impl Restarter<'_> {
     /// Gives the lock back after a command that has failed, so that the restart can be repeated.
     async fn give_lock_back(&self, id: NodeId) {
         // A node that does not respond counts as down anyway, and its lock expires.
-        drop(gate::send(&self.client, &GateRequest::new(id, GateAction::Unlock)).await);
+        let holder = self.holder.clone();
+        let request = GateRequest { holder, ..GateRequest::new(id, GateAction::Unlock) };
+        drop(gate::send(&self.client, &request).await);
     }
 
     /// Runs the command for a node, and waits for its end.

@@ -96,6 +96,32 @@ fn a_rolling_restart_and_a_hook_share_the_lock_and_commands_override_it() -> Res
     expect(first, "node may-stop", 7, "needs this node")
 }
 
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn the_removal_of_a_lost_node_does_not_let_the_two_others_stop() -> Result<()> {
+    let folder = folder()?;
+    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+    cluster.wait_until_all_vote()?;
+    cluster.node_mut(3).kill()?;
+    eventually("the removal", || done(cluster.node(1), "node remove 3 --confirm=3 --wait"))?;
+    for id in [1, 2] {
+        expect(cluster.node(id), "node may-stop", 7, "needs this node")?;
+    }
+    Ok(())
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn the_nodes_of_a_cluster_of_two_take_turns() -> Result<()> {
+    let folder = folder()?;
+    let cluster = Cluster::start(folder.path(), 2, &NodeSettings::default())?;
+    process::finish(hook(&cluster, 1)?)?.text()?;
+    expect(cluster.node(2), "node may-stop", 7, "needs this node")?;
+    done(cluster.node(2), "node unlock 1 --yes")?;
+    process::finish(hook(&cluster, 2)?)?.text()?;
+    Ok(())
+}
+
 /// Passes connections on to `to`, as the service of a pod does, until `is_deleted`.
 fn serve(service: TcpListener, to: SocketAddr, is_deleted: &AtomicBool) -> io::Result<()> {
     for client in service.incoming() {

@@ -12,7 +12,8 @@ use crate::kind;
 pub struct GateRequest {
     pub node: NodeId,
     pub action: GateAction,
-    /// For `lock`: a name of the caller. Only a request with the same name gets a second yes.
+    /// For `lock`: a name of the caller. Only a request with the same name gets a second yes. An
+    /// `unlock` with a name has no effect if a stop hook has got a yes too.
     #[serde(default)]
     pub holder: String,
     /// For `lock`: how long the yes must be valid. It is at least five minutes, and at most a day.

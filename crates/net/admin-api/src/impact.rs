@@ -18,6 +18,9 @@ pub struct NodeImpact {
     pub risks: Vec<String>,
     /// Effects that are harmless, or were accepted.
     pub notes: Vec<String>,
+    /// Other nodes that have the stop lock, and count as down for that reason.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub locked: Vec<NodeId>,
 }
 
 impl NodeImpact {

@@ -16,6 +16,8 @@ use crate::State;
 const IDLE_MIN: Duration = Duration::from_secs(30);
 /// A stop hook asks every second. One that has been silent for this long has given up.
 const HOOK_SILENCE_MAX: Duration = Duration::from_secs(15);
+/// A cluster that has had three members within this time may be replacing one of them.
+const SHRUNK_MIN: Duration = Duration::from_mins(5);
 /// The gate address is gone after this many failed connections in a row, at most one per second.
 const ADDRESS_FAILURES_MIN: u32 = 10;
 
@@ -64,6 +66,8 @@ pub(crate) struct Memory {
     /// When the stop hook last got a no, and why.
     no: Option<(Instant, String)>,
     pub(crate) last_served: Option<Instant>,
+    /// When the cluster last had enough members to spare one.
+    pub(crate) last_large: Option<Instant>,
     /// Failed connections to the gate address since the last one that arrived here.
     pub(crate) address_failures: u32,
 }
@@ -77,6 +81,10 @@ impl Memory {
     pub(crate) fn waits_for(&self, now: Instant) -> Option<&str> {
         let (since, why) = self.no.as_ref()?;
         (now.duration_since(*since) < HOOK_SILENCE_MAX).then_some(why)
+    }
+
+    pub(crate) fn was_just_large(&self, now: Instant) -> bool {
+        self.last_large.is_some_and(|at| now.duration_since(at) < SHRUNK_MIN)
     }
 
     pub(crate) fn exemption(&self, state: &State, now: Instant) -> Option<Exemption> {
@@ -97,17 +105,17 @@ impl Memory {
         }
     }
 
-    /// Remembers a yes. An earlier one keeps its holder and is never shortened, because the stop
-    /// hook of a node also runs during the restart that somebody else has taken the lock for.
+    /// Remembers a yes. It never shortens an earlier one, and never ends a release.
     pub(crate) fn allow(&mut self, holder: Holder, until: Instant, now: Instant) {
         self.no = None;
-        self.yes = Some(match self.yes(now) {
-            Some(earlier) if holder == Holder::Hook => {
-                Yes { holder: earlier.holder.clone(), until: earlier.until.max(until) }
+        let mut yes = Yes { holder, until };
+        if let Some(earlier) = self.yes(now) {
+            yes.until = until.max(earlier.until);
+            if earlier.holder == Holder::Released {
+                yes.holder = Holder::Released;
             }
-            Some(earlier) => Yes { holder, until: earlier.until.max(until) },
-            None => Yes { holder, until },
-        });
+        }
+        self.yes = Some(yes);
     }
 
     /// Remembers a no to the stop hook. Returns whether its reason is news.
@@ -117,8 +125,10 @@ impl Memory {
         is_news
     }
 
-    pub(crate) fn forget_yes(&mut self) {
-        self.yes = None;
+    /// Takes the yes back. With a `holder` only if nobody else has got one since: the command of a
+    /// restart may fail while the stop hook that it has started continues.
+    pub(crate) fn forget_yes(&mut self, holder: Option<&Holder>) {
+        self.yes.take_if(|yes| holder.is_none_or(|holder| *holder == yes.holder));
     }
 
     /// What the health check says about the gate of this node.
@@ -154,13 +164,18 @@ mod tests {
     }
 
     #[test]
-    fn the_hook_neither_takes_over_nor_shortens_the_lock_of_a_restart() {
+    fn a_restart_cannot_give_back_a_lock_on_which_a_hook_relies() {
         let now = Instant::now();
         let restart = Holder::Caller("restart".into());
         let mut memory = Memory::default();
         memory.allow(restart.clone(), now + 900 * SECOND, now);
+        memory.forget_yes(Some(&restart));
+        assert!(memory.yes(now).is_none());
+
+        memory.allow(restart.clone(), now + 900 * SECOND, now);
         memory.allow(Holder::Hook, now + 600 * SECOND, now);
-        assert_eq!(memory.yes(now + 899 * SECOND).map(|yes| &yes.holder), Some(&restart));
+        memory.forget_yes(Some(&restart));
+        assert!(memory.yes(now + 899 * SECOND).is_some());
         assert!(memory.yes(now + 900 * SECOND).is_none());
     }
 

@@ -6,7 +6,11 @@ use std::{
 };
 
 use walrus_admin_api::{
-    ApiError, cluster::ProcessState, finding::count, impact::NodeImpact, topic::listed,
+    ApiError,
+    cluster::ProcessState,
+    finding::{FindingCode, count},
+    impact::NodeImpact,
+    topic::listed,
 };
 use walrus_broker::ask;
 use walrus_host::spawn_blocking;
@@ -60,6 +64,7 @@ pub async fn of(
     let fenced = metadata.nodes().iter().filter(|(_, node)| node.state == NodeState::Fenced);
     let mut down: BTreeSet<NodeId> = fenced.map(|(id, _)| *id).collect();
     down.extend(stats.missing.iter().map(|missing| missing.node));
+    let mut locked: BTreeSet<NodeId> = metadata.stop_locks(operator.broker.clock.now()).collect();
     for reported in stats.received {
         let Some(status) = reported.status else { continue };
         let Some(identity) = status.identity else { continue };
@@ -69,8 +74,11 @@ pub async fn of(
         if status.state != ProcessState::Ready || has_restarted {
             down.insert(identity.node);
         }
+        // A node that got its yes while it did not serve writes its lock a moment later.
+        if status.troubles.iter().any(|trouble| trouble.code == FindingCode::StopLocked) {
+            locked.insert(identity.node);
+        }
     }
-    let locked = metadata.stop_locks(operator.broker.clock.now()).collect();
     let members = operator.broker.raft.quorum().members();
     let voters =
         members.iter().filter(|member| member.votes).map(|member| member.peer.node).collect();
@@ -100,7 +108,8 @@ impl Outage {
         impact
             .risks
             .extend(self.down.difference(&self.gone).map(|node| format!("{node} is down already")));
-        for node in self.locked.difference(&self.gone) {
+        impact.locked = self.locked.difference(&self.gone).copied().collect();
+        for node in &impact.locked {
             if !self.down.contains(node) {
                 impact.risks.push(format!("{node} has the stop lock"));
             }

@@ -45,7 +45,7 @@ const COLLISION_PAUSE_MS_MAX: u64 = 500;
 /// The time for another node to judge its stop twice, and to write its lock.
 const ANSWER_MAX: Duration = Duration::from_secs(8);
 const HOLDER_BYTES_MAX: usize = 128;
-/// A smaller cluster can never spare a node, so waiting would be of no use.
+/// A smaller cluster can never spare a node, so its nodes only take turns.
 const MEMBERS_MIN: usize = 3;
 const TICK: Duration = Duration::from_secs(1);
 
@@ -56,9 +56,18 @@ static TURN: PerProcess<tokio::sync::Mutex<()>> = PerProcess::new(tokio::sync::M
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct AskGate(pub(crate) GateRequest);
 
+/// What must be true before a node gets the lock.
+#[derive(Debug, Clone, Copy)]
+enum Demand {
+    /// Nothing stops or is at risk without the node.
+    Safe { accepts_unreplicated: bool },
+    /// No other node has the lock.
+    Turn,
+}
+
 /// Answers the stop hook of this node. There is no `operator` while the node starts.
 pub async fn may_stop(operator: Option<&Arc<Operator>>, state: &State) -> bool {
-    if operator.is_some_and(|operator| !has_node_to_spare(operator)) {
+    if operator.is_some_and(|operator| members(operator) == 1) {
         return true;
     }
     let now = Instant::now();
@@ -69,10 +78,15 @@ pub async fn may_stop(operator: Option<&Arc<Operator>>, state: &State) -> bool {
         info!(%why, "the node may stop");
         return true;
     }
-    // Waiting does not give a topic with one replica a second one.
-    let accepts_unreplicated = true;
     let locked = match (operator, state.reason()) {
-        (Some(operator), None) => lock(operator, Holder::Hook, YES_MIN, accepts_unreplicated).await,
+        (Some(operator), None) => {
+            // Between the removal of a lost node and its return, a cluster of three has two members.
+            let is_large = members(operator) >= MEMBERS_MIN || MEMORY.lock().was_just_large(now);
+            // Waiting does not give a topic with one replica a second one.
+            let demand =
+                if is_large { Demand::Safe { accepts_unreplicated: true } } else { Demand::Turn };
+            lock(operator, Holder::Hook, YES_MIN, demand).await
+        }
         (_, why) => Err(why.unwrap_or_else(|| "the node is starting".to_owned())),
     };
     let Err(why) = locked else { return true };
@@ -103,8 +117,10 @@ pub async fn request(
             Err(ApiError::new(Code::OlderNodes, format!("{node} is too old to have a stop lock"))
                 .hint("upgrade it first"))
         }
-        Err(why) => Err(ApiError::new(Code::Unknown, format!("{node} does not respond: {why}"))
-            .hint("walrusctl cluster health")),
+        Err(why) => {
+            let what = format!("{node} does not respond, and may still carry this out: {why}");
+            Err(ApiError::new(Code::Unknown, what).hint("walrusctl cluster health"))
+        }
     }
 }
 
@@ -122,14 +138,19 @@ pub(crate) async fn here(
             }
             let holder = Holder::Caller(request.holder.clone());
             let time = Duration::from_secs(request.seconds).clamp(YES_MIN, YES_MAX);
-            let reason = lock(operator, holder, time, request.accept_unreplicated).await.err();
+            let demand = Demand::Safe { accepts_unreplicated: request.accept_unreplicated };
+            let reason = lock(operator, holder, time, demand).await.err();
             Ok(GateAnswer { node, may_stop: reason.is_none(), reason })
         }
         GateAction::Unlock => {
             let _turn = TURN.lock().await;
-            MEMORY.lock().forget_yes();
-            write_lock(operator, None).await?;
-            Ok(GateAnswer { node, may_stop: false, reason: None })
+            let holder = Holder::Caller(request.holder.clone());
+            MEMORY.lock().forget_yes((!request.holder.is_empty()).then_some(&holder));
+            let may_stop = MEMORY.lock().yes(Instant::now()).is_some();
+            if !may_stop {
+                write_lock(operator, None).await?;
+            }
+            Ok(GateAnswer { node, may_stop, reason: None })
         }
         GateAction::Release => {
             let now = Instant::now();
@@ -147,10 +168,13 @@ pub(crate) async fn here(
 /// Keeps the memory and the lock up to date, until the broker stops.
 pub(crate) async fn run(operator: Arc<Operator>) {
     let broker = &operator.broker;
-    let note_service = async {
+    let remember = async {
         loop {
             if operator.state() == State::Ready {
                 MEMORY.lock().last_served = Some(Instant::now());
+            }
+            if members(&operator) >= MEMBERS_MIN {
+                MEMORY.lock().last_large = Some(Instant::now());
             }
             sleep(TICK).await;
         }
@@ -169,15 +193,14 @@ pub(crate) async fn run(operator: Arc<Operator>) {
         }
     };
     tokio::select! {
-        _never = async { tokio::join!(note_service, keep_lock, watch_address) } => {}
+        _never = async { tokio::join!(remember, keep_lock, watch_address) } => {}
         () = broker.draining() => {}
     }
 }
 
-fn has_node_to_spare(operator: &Operator) -> bool {
+fn members(operator: &Operator) -> usize {
     let metadata = operator.broker.metadata();
-    let members = metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
-    members.count() >= MEMBERS_MIN
+    metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed).count()
 }
 
 /// Takes the lock, so that this node may stop within `time`. The error says why it may not.
@@ -185,7 +208,7 @@ async fn lock(
     operator: &Arc<Operator>,
     holder: Holder,
     time: Duration,
-    accepts_unreplicated: bool,
+    demand: Demand,
 ) -> Result<(), String> {
     let _turn = TURN.lock().await;
     let node = operator.broker.identity.node;
@@ -196,13 +219,13 @@ async fn lock(
         let next = format!("if that restart has ended: walrusctl node unlock {}", node.0);
         return Err(format!("somebody else has taken the stop lock for {node}; {next}"));
     }
-    judge(operator, accepts_unreplicated).await?;
+    judge(operator, demand).await?;
 
     let until = earlier.map_or(now + time, |yes| yes.until.max(now + time));
     let remaining = until.duration_since(now);
     if !has_lock(operator, remaining) {
         write_lock(operator, Some(remaining)).await.map_err(|why| why.message)?;
-        if let Err(why) = judge(operator, accepts_unreplicated).await {
+        if let Err(why) = judge(operator, demand).await {
             match_lock_with_yes(operator).await;
             sleep(Duration::from_millis(random::range(0..COLLISION_PAUSE_MS_MAX))).await;
             return Err(why);
@@ -213,13 +236,17 @@ async fn lock(
     Ok(())
 }
 
-/// Fails with the reason unless it is safe to stop this node now.
-async fn judge(operator: &Arc<Operator>, accepts_unreplicated: bool) -> Result<(), String> {
+/// Fails with the reason unless this node may stop now.
+async fn judge(operator: &Arc<Operator>, demand: Demand) -> Result<(), String> {
     let node = operator.broker.identity.node;
-    match impact::of(operator, BTreeSet::from([node]), accepts_unreplicated).await {
-        Ok(impact) if impact.safe => Ok(()),
-        Ok(impact) => Err(format!("without {node}, {}", impact.reasons())),
-        Err(why) => Err(why.message),
+    let accepts_unreplicated = matches!(demand, Demand::Safe { accepts_unreplicated: true });
+    let impact = impact::of(operator, BTreeSet::from([node]), accepts_unreplicated).await;
+    let impact = impact.map_err(|why| why.message)?;
+    match (demand, impact.locked.first()) {
+        (Demand::Safe { .. }, _) if impact.safe => Ok(()),
+        (Demand::Safe { .. }, _) => Err(format!("without {node}, {}", impact.reasons())),
+        (Demand::Turn, None) => Ok(()),
+        (Demand::Turn, Some(other)) => Err(format!("{other} has the stop lock")),
     }
 }
 
