@@ -34,7 +34,7 @@ const NOT_RUN: [(&str, &str); 12] = [
     ("docker", "needs Docker; the tests `compose` and `kubernetes` check the files"),
     ("endless", "goes on until it is interrupted"),
     ("kafka-tools", "needs Kafka's scripts; tests/interop/tools/run runs the same tools"),
-    ("kubernetes", "needs a Kubernetes cluster"),
+    ("kubernetes", "needs a Kubernetes cluster; tests/interop/kubernetes/run runs it"),
     ("long", "takes minutes; .ci/run and .ci/long run playbooks"),
     ("root", "installs programs and services on the machine"),
     (
