@@ -328,6 +328,7 @@ rounds:
     kill: {kill: leader of orders/0, for: 3s}
     pause: {pause: leader of orders/1, for: 4s}
     lost zone: {isolate: rack b, for: 4s}
+    unreachable: {unreachable: controller, for: 25s}
     drain: {drain: leader of orders/2, for: 3s}
     roll: {rollover: 100/s}
     setting: {configure: segments.entries-max, to: 10, for: 4s}

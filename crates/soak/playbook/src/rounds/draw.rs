@@ -13,6 +13,9 @@ const CANDIDATES: u32 = 24;
 const MISSES_MAX: u32 = 3;
 /// A pair that was reached this much more often than the rarest one has the least worth.
 const SURPLUS_MAX: u32 = 10;
+/// A pair that was never reached is worth more than thousands of others together. Otherwise the last
+/// one would wait while rounds repeat those that were reached once.
+const MISSING_WORTH: u64 = 8_u64.pow(SURPLUS_MAX + 4);
 
 /// The choices of a round.
 #[derive(Debug, Clone, PartialEq)]
@@ -85,8 +88,10 @@ impl<'r> Draws<'r> {
         let mut worth = 0;
         for feature in features {
             for event in events {
-                let surplus = (self.reached(feature, event) - least).min(SURPLUS_MAX);
-                worth += 8_u64.pow(SURPLUS_MAX - surplus);
+                let reached = self.reached(feature, event);
+                let surplus = (reached - least).min(SURPLUS_MAX);
+                worth +=
+                    if reached == 0 { MISSING_WORTH } else { 8_u64.pow(SURPLUS_MAX - surplus) };
             }
         }
         worth
