@@ -292,6 +292,8 @@ mod tests {
             "POST /v1/plans",
             "POST /v1/plans/{plan}/run",
             "POST /v1/edits/plan",
+            // A lock stops nothing, and a release asks for an administrator itself.
+            "POST /v1/gate",
             "POST /v1/operations/{operation}/cancel",
             "PUT /v1/playbooks/{run}",
             "POST /v1/playbooks/{run}/stop",

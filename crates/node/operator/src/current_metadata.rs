@@ -7,7 +7,8 @@ use walrus_metadata::{Feature, Metadata};
 
 use crate::Operator;
 
-/// Asks a node for the version of its metadata. Only nodes of version 0.3 send this.
+/// Asks a node for the version of its metadata. Nodes of version 0.3 use the response, and the
+/// stop gate only needs to know that there is one.
 #[derive(Debug, Default)]
 pub(crate) struct GetMetadataVersion;
 

@@ -20,6 +20,7 @@ use walrus_broker::{
 };
 use walrus_host::spawn_blocking;
 use walrus_links::questions::LinkQuestion;
+use walrus_types::NodeId;
 
 use crate::{
     Operator,
@@ -27,7 +28,10 @@ use crate::{
     cuts,
     definition::{self, GetSettings},
     edits::keys::{self, Sample, SampleKeys},
-    gate::{self, AskGate},
+    gate::{
+        self, AskGate,
+        contacts::{self, GetUnanswered},
+    },
     lag::{
         self, GetGroupsOfClient, MeasureGroups, Statuses,
         fetches::{self, Fetch, GetFetches},
@@ -72,6 +76,7 @@ requests! {
         PushedMetrics(GetPushedMetrics) -> Vec<PushedMetrics>,
         GroupsOfClient(GetGroupsOfClient) -> Statuses,
         Gate(AskGate) -> Result<GateAnswer, ApiError>,
+        Unanswered(#[serde(skip)] GetUnanswered) -> Vec<NodeId>,
     }
 }
 
@@ -127,6 +132,9 @@ async fn answer_question(operator: &Arc<Operator>, question: Question) -> Reply 
             request.reply(&lag::of_client_here(operator, &request.0))
         }
         Question::Gate(request) => request.reply(&gate::here(operator, &request.0).await),
+        Question::Unanswered(request) => {
+            request.reply(&contacts::unanswered(&operator.broker).await)
+        }
         Question::Rejections(request) => {
             request.reply(&rejections::here(operator, request.0.as_deref()))
         }

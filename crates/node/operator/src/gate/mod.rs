@@ -8,6 +8,7 @@
 //! `gate_memory.rs` has the exceptions, and `address.rs` collects the evidence for one of them.
 
 mod address;
+pub(crate) mod contacts;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -220,6 +221,7 @@ async fn lock(
         return Err(format!("somebody else has taken the stop lock for {node}; {next}"));
     }
     judge(operator, demand).await?;
+    contacts::check(&operator.broker).await?;
 
     let until = earlier.map_or(now + time, |yes| yes.until.max(now + time));
     let remaining = until.duration_since(now);
