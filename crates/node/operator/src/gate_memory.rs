@@ -16,8 +16,6 @@ use crate::State;
 const IDLE_MIN: Duration = Duration::from_secs(30);
 /// A stop hook asks every second. One that has been silent for this long has given up.
 const HOOK_SILENCE_MAX: Duration = Duration::from_secs(15);
-/// A cluster that has had three members within this time may be replacing one of them.
-const SHRUNK_MIN: Duration = Duration::from_mins(5);
 /// The gate address is gone after this many failed connections in a row, at most one per second.
 const ADDRESS_FAILURES_MIN: u32 = 10;
 
@@ -66,8 +64,6 @@ pub(crate) struct Memory {
     /// When the stop hook last got a no, and why.
     no: Option<(Instant, String)>,
     pub(crate) last_served: Option<Instant>,
-    /// When the cluster last had enough members to spare one.
-    pub(crate) last_large: Option<Instant>,
     /// Failed connections to the gate address since the last one that arrived here.
     pub(crate) address_failures: u32,
 }
@@ -81,10 +77,6 @@ impl Memory {
     pub(crate) fn waits_for(&self, now: Instant) -> Option<&str> {
         let (since, why) = self.no.as_ref()?;
         (now.duration_since(*since) < HOOK_SILENCE_MAX).then_some(why)
-    }
-
-    pub(crate) fn was_just_large(&self, now: Instant) -> bool {
-        self.last_large.is_some_and(|at| now.duration_since(at) < SHRUNK_MIN)
     }
 
     pub(crate) fn exemption(&self, state: &State, now: Instant) -> Option<Exemption> {

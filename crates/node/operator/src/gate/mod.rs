@@ -22,7 +22,7 @@ use walrus_admin_api::{
 use walrus_broker::ask::{self, AskError};
 use walrus_host::{PerProcess, random};
 use walrus_metadata::{
-    Command, ConfigResource, NodeState, Reply, STOP_LOCK_CONFIG, SetConfigs, stop_lock_config,
+    Command, ConfigResource, NodeState, Reply, STOP_LOCK_CONFIG, SetConfigs, Work, stop_lock_config,
 };
 use walrus_types::TimestampMs;
 
@@ -48,6 +48,8 @@ const ANSWER_MAX: Duration = Duration::from_secs(8);
 const HOLDER_BYTES_MAX: usize = 128;
 /// A smaller cluster can never spare a node, so its nodes only take turns.
 const MEMBERS_MIN: usize = 3;
+/// For this long after the removal of a node, a replacement may be on its way.
+const REPLACEMENT_MS_MAX: u64 = 300_000;
 const TICK: Duration = Duration::from_secs(1);
 
 /// Whoever changes the lock of this node holds it.
@@ -81,8 +83,7 @@ pub async fn may_stop(operator: Option<&Arc<Operator>>, state: &State) -> bool {
     }
     let locked = match (operator, state.reason()) {
         (Some(operator), None) => {
-            // Between the removal of a lost node and its return, a cluster of three has two members.
-            let is_large = members(operator) >= MEMBERS_MIN || MEMORY.lock().was_just_large(now);
+            let is_large = members(operator) >= MEMBERS_MIN || may_be_replacing(operator);
             // Waiting does not give a topic with one replica a second one.
             let demand =
                 if is_large { Demand::Safe { accepts_unreplicated: true } } else { Demand::Turn };
@@ -169,13 +170,10 @@ pub(crate) async fn here(
 /// Keeps the memory and the lock up to date, until the broker stops.
 pub(crate) async fn run(operator: Arc<Operator>) {
     let broker = &operator.broker;
-    let remember = async {
+    let note_service = async {
         loop {
             if operator.state() == State::Ready {
                 MEMORY.lock().last_served = Some(Instant::now());
-            }
-            if members(&operator) >= MEMBERS_MIN {
-                MEMORY.lock().last_large = Some(Instant::now());
             }
             sleep(TICK).await;
         }
@@ -194,7 +192,7 @@ pub(crate) async fn run(operator: Arc<Operator>) {
         }
     };
     tokio::select! {
-        _never = async { tokio::join!(remember, keep_lock, watch_address) } => {}
+        _never = async { tokio::join!(note_service, keep_lock, watch_address) } => {}
         () = broker.draining() => {}
     }
 }
@@ -202,6 +200,17 @@ pub(crate) async fn run(operator: Arc<Operator>) {
 fn members(operator: &Operator) -> usize {
     let metadata = operator.broker.metadata();
     metadata.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed).count()
+}
+
+/// Between the removal of a lost node and its return, a cluster of three has two members.
+fn may_be_replacing(operator: &Operator) -> bool {
+    let now = operator.broker.clock.now();
+    let metadata = operator.broker.metadata();
+    metadata.operations().iter().any(|(_, operation)| {
+        let end = operation.end.as_ref();
+        matches!(operation.work, Work::Remove { .. })
+            && end.is_none_or(|end| now.0.abs_diff(end.at.0) < REPLACEMENT_MS_MAX)
+    })
 }
 
 /// Takes the lock, so that this node may stop within `time`. The error says why it may not.
