@@ -183,6 +183,10 @@ def definition(release: Release) -> None:
     confirmation = f"--set=apply.confirm=delete-1@{digest}"
     pruned(["orders", "a"], confirmation, status=0)
     release.walrusctl("topic", "get", "b", status=3)
+    # The confirmation stays in the values, and must not count for a topic that somebody creates later.
+    release.walrusctl("topic", "create", "invoices")
+    pruned(["orders", "a"], confirmation, status=1)
+    release.walrusctl("topic", "delete", "invoices", "--yes")
     pruned(["orders"], confirmation, status=1)
     release.walrusctl("topic", "get", "a")
 

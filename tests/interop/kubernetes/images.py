@@ -80,7 +80,7 @@ def layer_with(programs: list[Path]) -> bytes:
     with tarfile.open(fileobj=layer, mode="w", dereference=True) as archive:
         for name, source in files.items():
             archive.add(source, name)
-        for command in "cat", "head", "ls", "mv", "sleep", "tar":
+        for command in "cat", "cut", "head", "ls", "mv", "sed", "sha256sum", "sleep", "tar":
             link = tarfile.TarInfo(f"bin/{command}")
             link.type, link.linkname = tarfile.SYMTYPE, "busybox"
             archive.addfile(link)
