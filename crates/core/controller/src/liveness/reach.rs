@@ -51,7 +51,7 @@ impl Dialer {
     /// Takes one attempt for each other node in service, and returns the evidence.
     ///
     /// A node that reaches nobody may have the fault itself, such as a dead DNS server, so it has no
-    /// evidence. If there is only one other node, its own address tells: `reaches_itself`.
+    /// evidence. If there is only one other node, it tries its own address: `reaches_itself`.
     pub fn round(&mut self, tried: &[Dial], reaches_itself: bool, now: UptimeMs) -> Vec<Dial> {
         let can_dial = tried.iter().any(|dial| dial.works) || (tried.len() == 1 && reaches_itself);
         let earlier = std::mem::take(&mut self.0);

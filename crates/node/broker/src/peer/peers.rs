@@ -204,7 +204,7 @@ impl Peers {
         limit: Duration,
     ) -> Result<(PeerIdentity, Bytes), CallError> {
         let until = Instant::now() + limit;
-        let storage = expected.filter(|_| connect::is_name(host));
+        let storage = if connect::is_name(host) { expected } else { None };
         let slot = self.slot(SlotKey { host: host.to_owned(), port, lane, storage })?;
         let late = || CallError::NotSent(format!("{host}:{port}: connection timed out"));
         let live = timeout_at(until, self.live(&slot, host, port, expected, lane));

@@ -368,8 +368,10 @@ impl Tcp {
 
     fn shake_hands(&mut self, client: SocketId) {
         let Ends { local, peer } = self.socket(client).ends;
-        let is_accepted = self.firewall(local.ip(), peer.ip()) == Firewall::Accepts;
-        let Some(port) = self.ports.get(&peer).filter(|_| is_accepted) else {
+        if self.firewall(local.ip(), peer.ip()) != Firewall::Accepts {
+            return self.fail(client, ErrorKind::ConnectionRefused);
+        }
+        let Some(port) = self.ports.get(&peer) else {
             return self.fail(client, ErrorKind::ConnectionRefused);
         };
         let ends = Ends { local: peer, peer: local };
@@ -434,7 +436,10 @@ impl Tcp {
     }
 
     fn firewall(&self, from: IpAddr, to: IpAddr) -> Firewall {
-        self.firewalls.get(&to).filter(|_| from != to).copied().unwrap_or_default()
+        if from == to {
+            return Firewall::default();
+        }
+        self.firewalls.get(&to).copied().unwrap_or_default()
     }
 
     fn free_port(&mut self, machine: IpAddr) -> SocketAddr {

@@ -129,7 +129,7 @@ fn an_unreachable_controller_hands_over_to_a_sound_voter_and_not_again_at_once()
 }
 
 #[test]
-fn a_controller_that_hears_nobody_hands_over_only_if_the_others_can_elect_without_it() {
+fn a_controller_without_heartbeats_hands_over_only_if_the_others_can_elect_without_it() {
     for (letters, resigns) in
         [("uu", true), ("ud", false), ("uh", false), ("u", false), ("huuu", true)]
     {

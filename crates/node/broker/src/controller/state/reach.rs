@@ -101,7 +101,11 @@ mod tests {
             state.heard(request, NOW);
         }
         state.judge_reach(NOW);
-        assert_eq!(state.heard(beat(3, 1), NOW).undialable, [NodeId(target)], "all are told");
+        assert_eq!(
+            state.heard(beat(3, 1), NOW).undialable,
+            [NodeId(target)],
+            "every reply names it"
+        );
         let voters: Vec<NodeId> = voters.iter().copied().map(NodeId).collect();
         state.unreachable_leader(&metadata, &voters, NOW).map(|fence| fence.node)
     }
