@@ -239,14 +239,17 @@ fn records_with_a_schema_are_json_and_hex_shows_their_bytes() {
         assert_eq!(world.app.update(Message::Read(reading, Ok(page)), world.app.clock()), []);
         world.app.theme = Theme { colors: Colors::True, ascii: false };
         let picture = once::svg::svg(&once::picture(&mut world.app, (120, 24)));
-        let file =
-            format!("{}/pictures/{}.svg", env!("CARGO_MANIFEST_DIR"), format.name().to_lowercase());
+        let file = format!(
+            "{}/../docs/pictures/{}.svg",
+            env!("CARGO_MANIFEST_DIR"),
+            format.name().to_lowercase()
+        );
         if std::env::var_os("WALRUS_PICTURES").is_some() {
             std::fs::write(&file, &picture).unwrap();
         }
         assert!(
             std::fs::read_to_string(&file).unwrap() == picture,
-            "walrus-tui/pictures/draw makes {file} again"
+            "docs/pictures/draw makes {file} again"
         );
         world.press("ff");
         assert!(world.shows().contains("00 00 00 00 07"));

@@ -344,10 +344,10 @@ fn the_pictures_of_the_readme_are_what_the_program_writes() {
         once::play(&mut app, &mut simulated, once::DEMO_SECONDS, None).unwrap();
         act(&mut app, &mut simulated, keys);
         let picture = once::svg::svg(&once::picture(&mut app, (120, 32)));
-        let path: PathBuf = [env!("CARGO_MANIFEST_DIR"), "pictures", file].iter().collect();
+        let path: PathBuf = [env!("CARGO_MANIFEST_DIR"), "../docs/pictures", file].iter().collect();
         assert!(
             std::fs::read_to_string(path).is_ok_and(|kept| kept == picture),
-            "walrus-tui/pictures/draw makes {file} anew"
+            "docs/pictures/draw makes {file} anew"
         );
     }
 }
@@ -371,10 +371,11 @@ fn a_recording_of_what_is_made_up_shows_what_the_readme_shows() {
     let mut recording = Replay::open(&path).unwrap();
     once::at(&mut app, &mut recording, Some("12:40:50")).unwrap();
     let picture = once::svg::svg(&once::picture(&mut app, (120, 32)));
-    let kept: PathBuf = [env!("CARGO_MANIFEST_DIR"), "pictures", "replay.svg"].iter().collect();
+    let kept: PathBuf =
+        [env!("CARGO_MANIFEST_DIR"), "../docs/pictures", "replay.svg"].iter().collect();
     assert!(
         std::fs::read_to_string(kept).is_ok_and(|kept| kept == picture),
-        "walrus-tui/pictures/draw makes replay.svg anew"
+        "docs/pictures/draw makes replay.svg anew"
     );
 }
 
