@@ -31,7 +31,7 @@ pub enum IssueError {
     Write { path: PathBuf, error: io::Error },
     #[error("cannot read {}: {error}", path.display())]
     Read { path: PathBuf, error: io::Error },
-    #[error("{} exists already; next: use walrusctl tls issue or tls rotate, or another folder", path.display())]
+    #[error("{} exists already; next: use walrusctl tls issue or tls rotate, or another directory", path.display())]
     Exists { path: PathBuf },
     #[error("{name:?} cannot stand in a certificate: {error}")]
     Name { name: String, error: rcgen::Error },

@@ -421,7 +421,7 @@ fn clock_of(seen: Seen, me: NodeId, was: &NodeEntry, is: &NodeEntry) -> Option<E
     let pause = |entry: &NodeEntry| Some(entry.vitals.as_ref()?.gc.as_ref()?.pause.is_some());
     let (severity, text) = match (pause(was)?, pause(is)?) {
         (false, true) => (Severity::Warn, "its clock jumped ahead: time-based retention is paused"),
-        (true, false) => (Severity::Info, "its clock is right: time-based retention continues"),
+        (true, false) => (Severity::Info, "its clock is correct: time-based retention continues"),
         _ => return None,
     };
     let id = format!("node/{node}/clock/{me}/{}", seen.at_ms);

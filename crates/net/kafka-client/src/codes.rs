@@ -32,8 +32,8 @@ const fn meaning(code: ResponseError) -> Option<&'static str> {
         E::NotLeaderOrFollower => "another node leads the partition now",
         E::RequestTimedOut => "the request was not completed in time",
         E::MessageTooLarge => "the record is larger than max.message.bytes of the topic",
-        E::CorruptMessage => "the node refused the records as damaged",
-        E::InvalidRecord => "the node refused a record",
+        E::CorruptMessage => "the node rejected the records as damaged",
+        E::InvalidRecord => "the node rejected a record",
         E::InvalidTimestamp => "the timestamp of a record is outside of what the topic allows",
         E::NotEnoughReplicas => "fewer replicas are in sync than min.insync.replicas",
         E::NotEnoughReplicasAfterAppend => {

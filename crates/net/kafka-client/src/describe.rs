@@ -140,7 +140,7 @@ impl Client {
         for node in self.nodes().await?.into_keys() {
             let request = DescribeLogDirsRequest::default().with_topics(None);
             let response = self.ask_node(node, &request, self.limits().answer).await?;
-            let about = || format!("the log folders of node {node}");
+            let about = || format!("the log directories of node {node}");
             Error::check(response.error_code, None, about)?;
             // Old versions of the response have no error code, and are empty after an error.
             if response.results.is_empty() {

@@ -61,30 +61,28 @@ macro_rules! codes {
 codes! {
     Verdict {
         Leaderless = "leaderless", "critical",
-            means "the last segment's leader is gone and the next one is not opened: clients \
-                cannot use the partition",
-            remedy "wait some seconds; if nodes are named, start them: the controller needs the \
-                answer of enough replicas";
+            means "the partition has no leader, so clients cannot use it",
+            remedy "wait a few seconds. If the finding names nodes, start them: an election \
+                needs enough replicas";
         BelowMinInsync = "below_min_insync", "critical",
-            means "fewer replicas run than `min.insync.replicas`: `acks=all` is refused",
-            remedy "start the named nodes; if none is named, the topic wants more replicas than \
-                there are nodes: add one";
+            means "fewer replicas run than `min.insync.replicas`: `acks=all` is rejected",
+            remedy "start the named nodes. If none is named, the cluster is too small: add a node";
         Unreachable = "unreachable", "critical",
             means "neither a running node nor the bucket has a copy of the segment",
             remedy "start the named nodes, with the disks that they had; if they are lost for \
-                good, [give the records up](cuts.md#a-node-is-lost-for-good)";
+                good, [give the records up](recovery.md#a-node-is-lost-for-good)";
         TransactionHangs = "transaction_hangs", "critical",
             means "a transaction is open in a partition, and no coordinator will end it: \
                 `read_committed` consumers wait",
             remedy "`walrusctl txn list`, then [abort it](transactions.md#hanging-transactions)";
         SegmentDamaged = "segment_damaged", "critical",
-            means "a sealed segment is damaged on the node's disk, and no other replica could \
-                heal it",
+            means "a sealed segment is damaged on the node's disk, and no replica has an intact \
+                copy to heal it from",
             remedy "bring back a replica or the bucket's object, or give up records: [damage that \
                 cannot be healed](disks.md#damage-that-cannot-be-healed)";
         ProducerStateDamaged = "producer_state_damaged", "warning",
             means "a `.state` file is damaged, and a replica or the bucket that may have a copy \
-                does not answer",
+                does not respond",
             remedy "start the other replicas, or let the node reach the bucket: [damaged state \
                 and index files](disks.md#damaged-state-and-index-files)";
         ProducerStateLost = "producer_state_lost", "warning",
@@ -92,24 +90,22 @@ codes! {
                 continues without its sequence numbers",
             remedy "check the disk. The finding ends after an hour, or when the topic is deleted";
         PartitionFailing = "partition_failing", "critical",
-            means "the node has failed to open, read or search a partition, to commit a batch that \
-                its followers reject, or to load a coordinator from it, for 10 seconds, and \
-                clients keep trying; the finding goes with the first success, or 15 seconds after \
-                the last attempt",
+            means "requests to a partition have kept failing for 10 s. The node cannot open, \
+                read or search it, commit a batch, or load a coordinator. The finding ends at \
+                the first success, or 15 s after the last attempt",
             remedy "the message names the cause: a replica that is down, a disk, the bucket. \
                 `walrusctl node drain` lets another node serve the partition";
         BucketSegmentUnreadable = "bucket_segment_unreadable", "critical",
-            means "an object is missing, archived, forbidden or damaged, and consumers wait at \
-                it; a warning if a node has the segment",
+            means "consumers wait, because a segment in the bucket is missing, archived, \
+                forbidden or damaged. Only a warning if a node has a copy",
             remedy "[when the store loses objects](bucket.md#when-the-store-loses-objects)";
         CertificateExpired = "certificate_expired", "critical",
-            means "a certificate of the node or of its CAs has less than a day left; after it \
-                nobody can connect",
+            means "a certificate of the node or of its CAs expires within a day. Then nobody can \
+                connect",
             remedy "make new certificates: [security](security.md#renew); the node needs no \
                 restart";
         DiskFull = "disk_full", "critical, or warning while other nodes lead its partitions",
-            means "the disk is full up to `storage.disk-reserve-bytes`: the node refuses \
-                producers",
+            means "the disk is full up to `storage.disk-reserve-bytes`: the node rejects writes",
             remedy "give the disk more space; `walrusctl gc status` shows what retention deletes \
                 next";
         NoController = "no_controller", "warning",
@@ -120,7 +116,7 @@ codes! {
                 write or read",
             remedy "start the named nodes; if their disks are lost, [recover](recovery.md)";
         QuorumAtEdge = "quorum_at_edge", "warning",
-            means "one more voter less, and nothing can be changed",
+            means "one more failed voter stops the metadata quorum",
             remedy "start the named nodes";
         NodeFenced = "node_fenced", "warning",
             means "the node stopped, did not respond for too long, or a flush of its disk hung. The \
@@ -131,23 +127,23 @@ codes! {
                 it](#nodes-test-each-other), so clients cannot use its partitions",
             remedy "correct `--client-advertise`, or the name, proxy or firewall of that address";
         WriteTestFailed = "write_test_failed", "warning",
-            means "the node cannot write a small file to its data directory and read it again",
+            means "the node cannot write and read a test file in its data directory",
             remedy "check the disk, and the permissions of the directory";
         RecordsOnLostDisk = "records_on_lost_disk", "critical",
-            means "only a failed or removed disk had records of the named partitions",
-            remedy "bring the disk back, or [give them up](several-disks.md#a-failed-disk)";
+            means "the only copy of some records is on a failed or removed disk",
+            remedy "bring the disk back, or [give them up](disks.md#a-failed-disk)";
         DiskFailed = "disk_failed", "warning",
             means "the node runs without one of its disks",
-            remedy "[bring it back or replace it](several-disks.md#a-failed-disk)";
+            remedy "[bring it back or replace it](disks.md#a-failed-disk)";
         OneDiskFull = "one_disk_full", "warning",
-            means "one disk of the node is full, and its others take the new segments",
+            means "one disk is full, so new segments go to the node's other disks",
             remedy "make room, or drain the disk for a while";
         DiskDrainStuck = "disk_drain_stuck", "warning",
-            means "a segment cannot leave a disk that drains",
+            means "a segment cannot be moved off a draining disk",
             remedy "make room on the node's other disks, or fix what the message names";
         DisksUnused = "disks_unused", "warning",
-            means "the node's settings name further directories, and it started below feature \
-                level 3",
+            means "the node ignores its additional disks, because it started below feature level \
+                3",
             remedy "finish the upgrade, then restart the node";
         DiskSlow = "disk_slow", "warning",
             means "flushes have taken 200 ms or more for 3 of the last 10 seconds, or one hangs",
@@ -157,7 +153,7 @@ codes! {
                 here",
             remedy "stop its producers, and produce those records here";
         LinkStopped = "link_stopped", "critical",
-            means "the source contradicts a mirror, so the link leaves the partition alone",
+            means "the link stopped copying a partition, because source and mirror conflict",
             remedy "see [its state](links.md#states)";
         LinkFailing = "link_failing", "warning",
             means "a link has had errors for 10 s",
@@ -166,8 +162,8 @@ codes! {
             means "the source has deleted the topic, or created it again",
             remedy "delete the mirror, or `walrusctl link failover`";
         LinkTopicStranded = "link_topic_stranded", "warning",
-            means "a topic or partition is outside the link: its name is taken here, or it \
-                appeared after the cut",
+            means "the link skips a topic or partition: its name is taken here, or it appeared \
+                after the promotion",
             remedy "see [topics that do not match](links.md#topics-that-do-not-match)";
         LinkNoWriter = "link_no_writer", "warning",
             means "a topic is a mirror at both sites, so neither accepts its records",
@@ -179,7 +175,8 @@ codes! {
             means "the source may have removed tombstones before they were copied",
             remedy "`walrusctl link verify`";
         LinkBehind = "link_behind", "warning",
-            means "within an hour, retention at the source may overtake the link",
+            means "within an hour, the source's retention may delete records that are not copied \
+                 yet",
             remedy "raise that retention, or the link's rate";
         LinkGroupAtBoth = "link_group_at_both", "warning",
             means "a group has members here and at the source",
@@ -190,7 +187,7 @@ codes! {
             remedy "`walrusctl why group` has the reason; `walrusctl link release` lets them in";
         LinkOffsetsDiffer = "link_offsets_differ", "warning",
             means "a group has had [other offsets](links.md#groups) here than at the source for \
-                30 s, and the link leaves them as they are",
+                30 s. The link does not overwrite them",
             remedy "reset or delete the group in the cluster whose offsets are wrong";
         InvalidRecords = "invalid_records", "note",
             means "records have failed the [schema \
@@ -209,26 +206,26 @@ codes! {
             means "the node stopped after an error",
             remedy "read its log, fix the cause, start it again";
         NodeNotReady = "node_not_ready", "warning",
-            means "the node starts, stops, or has lost the quorum",
+            means "the node is starting, is stopping, or has lost the quorum",
             remedy "wait";
         CertificateExpires = "certificate_expires", "warning",
-            means "a certificate of the node or of its CAs is valid for at most 30 more days",
+            means "a certificate of the node or of its CAs expires within 30 days",
             remedy "as `certificate_expired`";
         CertificateUnusable = "certificate_unusable", "warning",
             means "new certificate files [fail a check](certificates.md#renewal), so the node \
                 keeps the earlier ones",
             remedy "correct them before the node restarts";
         CertificateRefused = "certificate_refused", "warning",
-            means "others refuse a certificate that the node uses",
+            means "others reject the node's certificate",
             remedy "the message names cause and remedy";
         PeerUnreachable = "peer_unreachable",
             "warning, or critical while a node that most nodes cannot reach leads partitions",
-            means "a node cannot open a new connection to another one that is in service; it \
-                tries every 10 seconds. If most cannot, that node \
-                [gives up its roles](run.md#a-node-that-others-cannot-reach)",
+            means "a node cannot connect to another running node, and retries every 10 s. A node \
+                that most nodes cannot reach [gives up its \
+                roles](run.md#a-node-that-others-cannot-reach)",
             remedy "restart no node; check the advertised address, the network and the certificates";
         KeySetUnreadable = "key_set_unreadable", "warning",
-            means "the node cannot read `oauth.key-set`, so it refuses tokens with a new key",
+            means "the node cannot read `oauth.key-set`, so it rejects tokens with a new key",
             remedy "check the file or the identity provider; the node tries again every five \
                 seconds";
         AwaitsVote = "awaits_vote", "warning",
@@ -236,17 +233,17 @@ codes! {
             remedy "wait";
         RetentionPaused = "retention_paused", "warning",
             means "the node's clock jumped ahead, so it deletes no records by time",
-            remedy "set the clock right, or confirm it: [retention](retention.md#clocks)";
+            remedy "correct the clock, or confirm it: [retention](retention.md#clocks)";
         CompactionFailing = "compaction_failing", "warning",
-            means "runs over a partition have failed for 10 seconds or more, so it grows and \
-                keeps old values; waits for a transaction or a node do not count",
+            means "compaction of a partition has failed for 10 s, so the partition grows. \
+                Waiting for a transaction or a node does not count",
             remedy "fix the replica or the disk that the message names; the next run follows \
                 within a minute";
         ErasureFailing = "erasure_failing", "warning",
             means "the node cannot overwrite deleted records in its write-ahead log, or cannot \
                 free a [kept file](disks.md#kept-files), so deleted records may stay on the disk",
-            remedy "look at the disk; make room if it is nearly full, because a kept file is freed \
-                by a copy, and on ZFS or with snapshots an overwrite needs space too";
+            remedy "check the disk, and make room if it is nearly full. Freeing a file needs \
+                space, as does overwriting on ZFS or with snapshots";
         BucketFailing = "bucket_failing", "warning",
             means "the node cannot use the [bucket](bucket.md): the backup falls behind, and \
                 segments stay on the disks",
@@ -255,10 +252,11 @@ codes! {
             means "segments have fewer copies than the running nodes could hold",
             remedy "start the named nodes, or wait: [repair](zones.md#when-a-node-is-away)";
         RackCrowded = "rack_crowded", "warning",
-            means "segments have more replicas in one rack than need be",
+            means "segments have more replicas in one rack than necessary",
             remedy "wait: they move, if the other racks have room";
         FactorsDiffer = "factors_differ", "note",
-            means "[pinned](placement.md#pins) partitions have another replication factor than their topic",
+            means "[pinned](placement.md#pins) partitions differ from the replication factor of \
+                 their topic",
             remedy "reassign the other partitions too, or `walrusctl topic replication-factor`";
         RackHasQuorum = "rack_has_quorum",
             "warning; a note with two racks, or before the upgrade is finished",
@@ -282,7 +280,7 @@ codes! {
             remedy "`walrusctl schema delete --permanent`";
         ConnectionsNearLimit = "connections_near_limit", "warning",
             means "80 % of the [limit](production.md#limits) of the node's client connections is \
-                used. At the limit clients are refused",
+                used. At the limit new connections are rejected",
             remedy "raise `client.connections-max` and send SIGHUP";
         FilesNearLimit = "files_near_limit", "warning",
             means "80 % of the [limit](production.md#limits) of the node's open files is used. At \
@@ -290,26 +288,26 @@ codes! {
             remedy "raise `ulimit -n` or `LimitNOFILE`";
         GroupsNearLimit = "groups_near_limit", "warning",
             means "80 % of the [limit](production.md#limits) of groups in one coordinator is \
-                used. At the limit new groups are refused",
+                used. At the limit new groups are rejected",
             remedy "find unused groups: `walrusctl group list`";
         TransactionalIdsNearLimit = "transactional_ids_near_limit", "note",
             means "80 % of the [limit](production.md#limits) of transactional ids in one \
                 coordinator is used. At the limit unused ids expire early",
-            remedy "let applications keep their ids";
+            remedy "make applications reuse their ids";
         ProducersNearLimit = "producers_near_limit", "note",
             means "80 % of the [limit](production.md#limits) of producer ids in one partition is \
                 used. At the limit the oldest are forgotten, and their retries can be duplicates",
-            remedy "let applications keep their producers";
+            remedy "make applications reuse their producers";
         Loss = "loss", "warning",
             means "a segment was sealed by `segment unsafe-seal` and may lack acknowledged \
                 records",
-            remedy "`walrusctl segment chain` shows which offsets; the finding goes when \
-                retention has deleted the segment";
+            remedy "`walrusctl segment chain` shows the offsets. The finding ends when retention \
+                deletes the segment";
         BelowTarget = "below_target", "note",
-            means "a topic wants more replicas than there are nodes",
+            means "a topic's replication factor exceeds the number of nodes",
             remedy "add nodes";
         RackHasPartitions = "rack_has_partitions", "note",
-            means "partitions could not be written without one rack",
+            means "the loss of one rack would stop writes to some partitions",
             remedy "give their topics three replicas, in three racks";
         NodeHidden = "node_hidden", "note",
             means "the machine of `walrusctl` does not reach the node, but another node does",
@@ -322,7 +320,7 @@ codes! {
             means "an operator has moved the partition leaders away from the node",
             remedy "`walrusctl node undrain` after its maintenance";
         NodeDraining = "node_draining", "note",
-            means "an operator drains the node",
+            means "an operator is draining the node",
             remedy "to cancel the drain: `walrusctl node undrain`";
         UpgradeNotFinished = "upgrade_not_finished", "note",
             means "every node supports a higher feature level than the cluster uses",
@@ -338,12 +336,12 @@ codes! {
 
     Trouble {
         ClientRejected = "client_rejected", "warning",
-            means "clients [keep getting an error](kafka-errors.md#the-ledger-of-rejections). The \
-                message names them, the facts, and the change after which it began",
+            means "clients [keep getting an error](kafka-errors.md#the-ledger-of-rejections). \
+                The message names the clients, the error, and the change behind it",
             remedy "follow the next step; `walrusctl client rejections` lists all errors";
         AddressUnused = "address_unused", "note",
-            means "the nodes cannot reach the advertised address, and clients have asked for it but \
-                none has written or read there",
+            means "the nodes cannot reach an advertised address. Clients have received it, but \
+                none has used it",
             remedy "if clients fail, correct `--client-advertise`";
         CertificateName = "certificate_name", "note",
             means "the certificate of a listener is not valid for its advertised host, so clients \
@@ -363,13 +361,12 @@ codes! {
                 setting](settings.md#when-the-files-of-nodes-differ) that must be equal",
             remedy "give the cluster one value: `walrusctl config set`";
         DiskFilling = "disk_filling", "warning",
-            means "the disk is full within an hour, at the rates of both the last 10 s and the \
-                last minutes. What other programs write counts only when less than a tenth is \
-                free",
+            means "the disk will be full within an hour, at both the current and the recent \
+                write rate. Writes of other programs count only below 10 % free space",
             remedy "give the disk more space, or shorten a retention";
         StopWaits = "stop_waits", "warning",
-            means "the node should stop, and [waits at the gate](restart.md#a-node-that-waits) \
-                because the cluster needs it",
+            means "the node was asked to stop, but [waits at the \
+                gate](restart.md#a-node-that-waits) because the cluster needs it",
             remedy "fix what the message names; `walrusctl node release` lets it stop anyway";
         StopLocked = "stop_locked", "note",
             means "the node has [the stop lock](restart.md#the-stop-lock), so no other node may stop",
@@ -396,35 +393,33 @@ codes! {
             means "a share group has given up a record without a dead letter in the last minute",
             remedy "fix its workers, and give it a [dead letter topic](queues.md#dead-letters)";
         QueueFull = "queue_full", "warning",
-            means "a share group finishes nothing, and new records wait because too many are held \
-                or delayed",
+            means "a share group gets no new records, because too many are locked or delayed",
             remedy "`walrusctl group get` shows who holds them";
         GroupRebalancing = "group_rebalancing", "warning",
-            means "one rebalance has lasted 20 s, or there were four rebalances in five minutes, at most 40 s apart on average, in which the group did not grow, \
-                and the next is not overdue. The message names the client id that joined as a new \
-                member most often",
+            means "one rebalance has lasted 20 s, or the group keeps rebalancing without \
+                growing: four times in five minutes, on average at most 40 s apart. The message \
+                names the client id that rejoined most often",
             remedy "look for restarts of its clients, and for work that exceeds \
                 `max.poll.interval.ms`";
         GroupNoMembers = "group_no_members", "note",
-            means "nobody is a member, and nobody commits. While its lag grows it is listed among \
-                the troubles, without an alert, because a batch job looks the same",
+            means "the group has no members and no commits. A growing lag is listed as a \
+                trouble. No alert fires, because a batch job looks the same",
             remedy "start its consumers";
         GroupHeld = "group_held", "warning",
-            means "the group stands at the first record of an open transaction. The message names \
-                the transaction, and its client while that is connected",
+            means "an open transaction blocks the group. The message names the transaction, and \
+                its client if connected",
             remedy "let the producer end the transaction";
         GroupThrottled = "group_throttled", "warning",
-            means "the group stands or falls behind while a quota pauses a member's client id",
+            means "the group stalls or falls behind while a quota throttles a member",
             remedy "`walrusctl why client`";
         GroupStuck = "group_stuck", "warning",
-            means "records wait without a new commit for 8 s, and for twice as long as before the \
-                last commit. Its consumer also fetches nothing new, fetches the same records again, \
-                or commits the same offset again",
+            means "records are waiting, but the committed offset has not moved for 8 s, and for \
+                twice the previous commit interval. The consumer also fetches nothing new, or \
+                repeats a fetch or commit",
             remedy "look at the next record with `walrusctl consume`";
         GroupSlow = "group_slow", "warning",
-            means "the group commits records that are 5 s old, and its lag has grown with each \
-                commit for 6 s; or they are a minute old, and it has read slower than producers \
-                wrote for five minutes",
+            means "the group is 5 s behind, and its lag has grown with each commit for 6 s. Or \
+                it is a minute behind, and has been slower than the producers for five minutes",
             remedy "make its consumers faster, or run more of them";
         GroupUnknown = "group_unknown", "note",
             means "a leader does not respond, or the group has more partitions than its \
@@ -437,12 +432,12 @@ codes! {
             means "a partition with records has no committed offset",
             remedy "`walrusctl group get` shows each partition";
         GroupNotCommitting = "group_not_committing", "note",
-            means "its consumer fetches new records, and has not committed for unusually long. It \
-                commits rarely, or its application hangs while its library fetches ahead. After ten \
-                minutes it is listed among the troubles",
+            means "the consumer fetches new records, but has not committed for unusually long. \
+                Either it commits rarely, or the application hangs while the library prefetches. \
+                This becomes a trouble after ten minutes",
             remedy "look at the application, and at the next record with `walrusctl consume`";
         GroupBehind = "group_behind", "note",
-            means "the group commits old records, and the lag does not grow",
+            means "the group is behind, but its lag does not grow",
             remedy "`walrusctl group get` shows each partition";
         GroupUpToDate = "group_up_to_date", "note",
             means "none of the other causes applies",
@@ -451,7 +446,7 @@ codes! {
 
     Why {
         ClientErrors = "client_errors", "warning",
-            means "a client has got an error in the last 10 s",
+            means "a client received an error in the last 10 s",
             remedy "look up [the error](kafka-errors.md)";
         ClientWaits = "client_waits", "warning",
             means "the requests of a client take 100 ms or more on average",
@@ -462,7 +457,7 @@ codes! {
             remedy "check its network, or raise `batch.size` and `buffer.memory`";
         ClientPollsSlowly = "client_polls_slowly", "warning",
             means "by its own metrics, a consumer takes 5 s or more between two polls",
-            remedy "make its work faster, or lower `max.poll.records`";
+            remedy "process records faster, or lower `max.poll.records`";
         ClientConnections = "client_connections", "note",
             means "a client id has 100 connections or more from one host to one node",
             remedy "check whether it creates a producer or a consumer for each task";
@@ -474,11 +469,12 @@ codes! {
             means "a topic or a partition returns errors to clients",
             remedy "`walrusctl client rejections` shows which errors";
         Unknown = "unknown", "warning",
-            means "a node has not reported its figures, or a leader does not report its partition",
+            means "a node has not reported its statistics, or a leader does not report its \
+                 partition",
             remedy "`walrusctl cluster health`";
         Ok = "ok", "note",
-            means "no cause was found for the cluster, client, topic, partition or node. The answer \
-                lists what was ruled out",
+            means "no cause was found for the cluster, client, topic, partition or node. The \
+                output lists what was ruled out",
             remedy "";
     }
 }

@@ -8,7 +8,7 @@ use walrus_testing::docs;
 use super::{CodeDescription, FindingCode, Section};
 
 fn table(wanted: Section) -> String {
-    let mut table = "| code | severity | means | do |\n|---|---|---|---|\n".to_owned();
+    let mut table = "| code | severity | meaning | what to do |\n|---|---|---|---|\n".to_owned();
     for code in FindingCode::ALL {
         let CodeDescription { section, severity, meaning, remedy } = code.description();
         if section == wanted {

@@ -1,6 +1,6 @@
 //! Limits announce themselves before they are reached.
 
-use walrus_admin_api::finding::{Finding, FindingCode, note, warning};
+use walrus_admin_api::finding::{Finding, FindingCode, note, warning, whole};
 use walrus_types::{NodeId, size::Size};
 
 /// A limit is a finding from this share on.
@@ -44,7 +44,7 @@ impl Limit {
             if matches!(self, Self::Metadata | Self::SchemaBytes) {
                 Size(amount).to_string()
             } else {
-                amount.to_string()
+                whole(i64::try_from(amount).unwrap_or(i64::MAX))
             }
         };
         let has = format!("has {} {noun}, and its limit is {}", shown(used), shown(max));
@@ -96,7 +96,7 @@ impl Limit {
             Self::Connections(_) => Wording {
                 code: FindingCode::ConnectionsNearLimit,
                 noun: "client connections",
-                next: "at the limit clients are refused; raise client.connections-max and send \
+                next: "at the limit clients are rejected; raise client.connections-max and send \
                        SIGHUP",
             },
             Self::OpenFiles(_) => Wording {
@@ -107,18 +107,19 @@ impl Limit {
             Self::Groups(_) => Wording {
                 code: FindingCode::GroupsNearLimit,
                 noun: "groups in one coordinator",
-                next: "at the limit new groups are refused; find unused ones: walrusctl group list",
+                next: "at the limit new groups are rejected; find unused ones: walrusctl group \
+                     list",
             },
             Self::TransactionalIds(_) => Wording {
                 code: FindingCode::TransactionalIdsNearLimit,
                 noun: "transactional ids in one coordinator",
-                next: "at the limit unused ids expire early; let applications keep their ids",
+                next: "at the limit unused ids expire early; make applications reuse their ids",
             },
             Self::Producers(_) => Wording {
                 code: FindingCode::ProducersNearLimit,
                 noun: "producer ids in one partition",
-                next: "at the limit the oldest are forgotten, and their retries can be duplicates; \
-                       let applications keep their producers",
+                next: "at the limit the oldest are forgotten, and their retries can be \
+                       duplicates; make applications reuse their producers",
             },
         }
     }

@@ -37,7 +37,7 @@ pub fn waits(link: &str, group: &LinkGroup) -> Option<Finding> {
     let release = format!("walrusctl link release {link} {quoted}");
     let next = match obstacle {
         Some(GroupObstacle::MembersAtSource) => {
-            "stop its members at the source; those here then join by themselves".to_owned()
+            "stop its members at the source; the members here then join automatically".to_owned()
         }
         Some(GroupObstacle::OpenTransaction) => {
             format!("wait until the transaction ends; to join without its offsets: {release}")

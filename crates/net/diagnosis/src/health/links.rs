@@ -50,8 +50,8 @@ fn needs_operator(link: &str, topic: &str, partition: &LinkPartition) -> Option<
         }
         LinkState::Diverged | LinkState::Stopped if partition.cut.is_some() => {
             let next = format!(
-                "walrusctl link verify {link} shows what differs; to end the way back: walrusctl \
-                 link failover {topic}"
+                "walrusctl link verify {link} shows what differs; to stop sending records back: \
+                 walrusctl link failover {topic}"
             );
             Some(stopped("does not send back").next(next))
         }

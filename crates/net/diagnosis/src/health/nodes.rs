@@ -61,7 +61,8 @@ fn fenced(node: &Node) -> Finding {
         Some(FenceCause::Unreachable) => (
             "it led partitions while other nodes could not connect to it",
             format!(
-                "check where {} leads, and the firewall of {id}; it joins again by itself",
+                "check that {} reaches this node, and check the firewall of {id}; it joins again \
+                 by itself",
                 node.addresses.peer
             ),
         ),
@@ -184,6 +185,11 @@ fn not_ready(id: NodeId, answer: &SelfStatus) -> Option<Finding> {
             FindingCode::NodeNotReady,
             "check the other nodes, and the network between the peer ports".to_owned(),
         ),
+        // For example, a node with an empty disk that cannot replace its lost one yet.
+        _ if reason.as_deref().is_some_and(|why| why.contains("waiting for the cluster: ")) => (
+            FindingCode::NodeNotReady,
+            format!("if it keeps waiting, fix the cause in this message; the log of {id} has more"),
+        ),
         Some(ProcessState::Starting) | None => {
             (FindingCode::NodeNotReady, "wait: it is starting".to_owned())
         }
@@ -232,7 +238,7 @@ fn damaged(id: NodeId, all: &[DamagedSegment], kind: DamageKind) -> Option<Findi
         DamageKind::ProducerState => {
             let what = format!("{state} is damaged on the disk of {id} and not healed yet: {why}");
             let next = "start the other replicas, or let the node reach the bucket: it heals the \
-                        state as soon as one of them answers";
+                        state as soon as one of them responds";
             warning(FindingCode::ProducerStateDamaged, id, what).next(next)
         }
         DamageKind::ProducerStateLost => {
@@ -240,8 +246,8 @@ fn damaged(id: NodeId, all: &[DamagedSegment], kind: DamageKind) -> Option<Findi
                 "{state} was lost on the disk of {id}: {why}; all records and transactions are \
                  intact, but a batch from before that offset is stored twice if it is sent again"
             );
-            let next = "check the disk (smartctl, dmesg); the partition goes on, and this finding \
-                        ends after an hour or with a restart of the node";
+            let next = "check the disk (smartctl, dmesg); the partition continues, and this \
+                        finding ends after an hour or with a restart of the node";
             warning(FindingCode::ProducerStateLost, id, what).next(next)
         }
     })
@@ -251,11 +257,11 @@ fn damaged(id: NodeId, all: &[DamagedSegment], kind: DamageKind) -> Option<Findi
 fn failing(id: NodeId, all: &[FailingPartition]) -> Option<Finding> {
     let FailingPartition { topic, partition, problem } = all.first()?;
     let more = and_more(all);
-    let what = format!("clients of {id} cannot go on: {topic}/{partition}{more} {problem}");
+    let what = format!("clients of {id} cannot continue: {topic}/{partition}{more} {problem}");
     let next = format!(
-        "start the replicas that are down, or check the disk or the bucket that the message names; \
-         to let another node serve the partition: walrusctl node drain {}; if a segment is lost \
-         for good: docs/cuts.md",
+        "start the replicas that are down, or check the disk or the bucket that the message \
+         names; to let another node serve the partition: walrusctl node drain {}; if a segment \
+         is lost for good: docs/recovery.md",
         id.0
     );
     Some(critical(FindingCode::PartitionFailing, id, what).next(next))
@@ -263,8 +269,10 @@ fn failing(id: NodeId, all: &[FailingPartition]) -> Option<Finding> {
 
 /// Without compaction the partition grows, and old values stay readable.
 fn no_compaction(id: NodeId, what: &str) -> Finding {
-    warning(FindingCode::CompactionFailing, id, format!("{id} cannot compact {what}"))
-        .next("check the replica or the disk that the message names; all: walrusctl gc status")
+    warning(FindingCode::CompactionFailing, id, format!("{id} cannot compact {what}")).next(
+        "check the replica or the disk that the message names; to list all failures: \
+             walrusctl gc status",
+    )
 }
 
 /// Without erasure, records that no client gets any more stay readable for whoever has the disk,
@@ -291,7 +299,7 @@ fn not_restored(id: NodeId) -> Finding {
 
 /// Without the key set, logins fail as soon as the identity provider signs with a new key.
 fn no_keys(id: NodeId, why: &str) -> Finding {
-    let what = format!("{id} cannot read oauth.key-set and refuses tokens with a new key: {why}");
+    let what = format!("{id} cannot read oauth.key-set and rejects tokens with a new key: {why}");
     warning(FindingCode::KeySetUnreadable, id, what)
         .next("check the file or the identity provider; the node tries again by itself")
 }
@@ -319,7 +327,8 @@ fn expiring(id: NodeId, days: u64) -> Option<Finding> {
 fn unusable_certificates(id: NodeId, why: &str) -> Finding {
     let what = format!("{id} cannot use its new certificates and keeps the earlier ones: {why}");
     warning(FindingCode::CertificateUnusable, id, what).next(
-        "correct the files in its --tls-dir before it restarts: a start takes them as they are",
+        "correct the files in its --tls-dir before it restarts: a restart loads them even if \
+         they are invalid",
     )
 }
 
@@ -332,7 +341,7 @@ fn paused(id: NodeId, pause: &RetentionPause) -> Finding {
         Span(ahead),
         Utc::from(clock_ms)
     );
-    let next = "correct the clock, and retention continues by itself; if the clock is right: \
+    let next = "correct the clock, and retention continues by itself; if the clock is correct: \
                 walrusctl gc resume";
     warning(FindingCode::RetentionPaused, id, what).next(next)
 }

@@ -117,7 +117,7 @@ impl<'a> Probes<'a> {
                 && let Address::Untested(probe) = self.address(id, None)
             {
                 let what = format!(
-                    "{}; clients have asked for the addresses, and none has written or read",
+                    "{}; clients have received the addresses, but none has written or read",
                     unreached(probe)
                 );
                 let next = "if clients fail, advertise an address that they reach: walrusd \

@@ -43,7 +43,7 @@ fn has_quorum(status: &ClusterStatus, voters_by_rack: &BTreeMap<&str, u64>) -> O
         );
     }
     if status.feature_level < FEWER_VOTERS_LEVEL {
-        let next = "finish the upgrade: the controller then spreads them";
+        let next = "finish the upgrade: the controller then spreads the voters";
         return Some(note(CODE, "cluster", what).next(next));
     }
     let next = "wait: the controller spreads the voters when all of them run";

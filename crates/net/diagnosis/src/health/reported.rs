@@ -15,7 +15,7 @@ pub fn certificate_refused(id: NodeId, why: &str) -> Finding {
     warning(
         FindingCode::CertificateRefused,
         id,
-        format!("{id} uses a certificate that others refuse: {why}"),
+        format!("{id} uses a certificate that others reject: {why}"),
     )
     .next(next)
 }
@@ -35,8 +35,8 @@ pub fn unreachable(id: NodeId, address: &str, leads: u32) -> Finding {
     const CODE: FindingCode = FindingCode::PeerUnreachable;
     let what = format!("most nodes cannot connect to {id} at {address}");
     let next = format!(
-        "check where {address} leads, and the firewall and peer.pem of {id}; it gets leaders again \
-         about 30 s after connections work"
+        "check that {address} reaches this node, and check the firewall and peer.pem of {id}; it \
+         leads partitions again about 30 s after connections work"
     );
     if leads == 0 {
         return warning(CODE, id, format!("{what}, so other nodes lead in its place")).next(next);
@@ -110,8 +110,9 @@ pub fn records_on_lost_disk(id: NodeId, partitions: &[String]) -> Option<Finding
     }
     let partitions = listed(partitions.iter().cloned(), "");
     let what = format!("records of {partitions} cannot be read: only a lost disk of {id} had them");
-    let next = "bring the disk back with walrusctl disk add; if it is lost for good: walrusctl disk \
-                remove --accept-data-loss. Consumers then pass the gap, from feature level 4 on";
+    let next = "bring the disk back with walrusctl disk add; if it is lost for good: walrusctl \
+                disk remove --accept-data-loss. Consumers then skip the gap, from feature level \
+                4 on";
     Some(critical(FindingCode::RecordsOnLostDisk, id, what).next(next))
 }
 

@@ -95,8 +95,8 @@ fn short_of_copies(status: &ClusterStatus) -> Option<Finding> {
         "wait: the missing replicas are being copied".to_owned()
     } else {
         format!(
-            "{}; other nodes get copies after repair.delay-ms, unless a whole rack is down, and at \
-             once with walrusctl node drain",
+            "{}; other nodes get copies after repair.delay-ms, unless a whole rack is down; to \
+             copy now: walrusctl node drain",
             start(&affected.nodes)
         )
     };
@@ -110,7 +110,7 @@ fn rack_crowded(status: &ClusterStatus) -> Option<Finding> {
         1 => "1 segment has too many of its replicas in one rack".to_owned(),
         many => format!("{many} segments have too many of their replicas in one rack"),
     };
-    let next = "wait: they move to the other racks, as far as those have room";
+    let next = "wait: replicas move to the other racks if there is room";
     Some(with_topics(warning(FindingCode::RackCrowded, "cluster", what), affected).next(next))
 }
 
@@ -140,8 +140,8 @@ fn factors_differ(status: &ClusterStatus) -> Option<Finding> {
     let affected = &status.affected.other_factor;
     let what = match status.segments.other_factor {
         0 => return None,
-        1 => "1 partition has another replication factor than its topic".to_owned(),
-        many => format!("{many} partitions have another replication factor than their topics"),
+        1 => "1 partition differs from the replication factor of its topic".to_owned(),
+        many => format!("{many} partitions differ from the replication factor of their topics"),
     };
     let next = "finish the reassignment, or see which they are: walrusctl segment pins";
     Some(with_topics(note(FindingCode::FactorsDiffer, "cluster", what), affected).next(next))

@@ -99,7 +99,7 @@ pub fn disk_filling(node: NodeId, full_in_ms: u64) -> Option<Finding> {
 
 pub fn no_history(node: NodeId, why: &str) -> Finding {
     note(FindingCode::HistoryFailing, node, format!("{node} cannot write its history: {why}"))
-        .next("check the folder history in its data directory")
+        .next("check the directory history in its data directory")
 }
 
 /// A node whose stop hook waits at the gate.

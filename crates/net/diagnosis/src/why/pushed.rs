@@ -86,7 +86,7 @@ fn cause(client: &Object, instance: &PushedMetrics) -> Option<Finding> {
     let pause_ms = pauses_ms.into_iter().flatten().find(|ms| *ms >= SLOW_MS)?;
     let what =
         format!("reports that its application takes {:.0} s between two polls", pause_ms / 1e3);
-    says(FindingCode::ClientPollsSlowly, what, "make its work faster, or lower max.poll.records")
+    says(FindingCode::ClientPollsSlowly, what, "process records faster, or lower max.poll.records")
 }
 
 #[cfg(test)]

@@ -79,8 +79,9 @@ pub fn with_connections(mut why: Why, client: &Object, connections: &[Client]) -
     else {
         return why;
     };
-    let what =
-        format!("has {number} connections from {host} to {node}, and one instance needs a few");
+    let what = format!(
+        "has {number} connections from {host} to {node}, but one instance needs only a few"
+    );
     let next = "check whether it creates a producer or a consumer for each task without closing it";
     let mut other = client.says(Note, FindingCode::ClientConnections, what).next(next);
     if why.cause.severity == Note {
