@@ -126,7 +126,7 @@ fn a_partition_that_cannot_be_read_says_so_to_client_log_metric_and_health() -> 
     ensure!(code()? == ResponseError::CorruptMessage.code(), "{:?}", code());
     ensure!(health()?.contains("t/0 cannot be read at offset 0"), "{:?}", health());
     ensure!(node.metric("walrus_partitions_failing")? == 1);
-    ensure!(node.log().matches("clients cannot go on").count() == 1, "{}", node.log());
+    ensure!(node.log().matches("clients cannot continue").count() == 1, "{}", node.log());
 
     fs::write(&path, intact)?;
     until("the records", || code().is_ok_and(|code| code == 0))?;

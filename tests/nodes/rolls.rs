@@ -242,7 +242,7 @@ fn a_producer_that_waits_for_no_answer_is_disconnected_when_it_is_refused() -> R
     ensure!(closed()? == 1, "{}", closed()?);
     let log = node.log();
     ensure!(
-        log.contains("acks=0 was refused") && log.contains("the topic does not exist"),
+        log.contains("acks=0 was rejected") && log.contains("the topic does not exist"),
         "{log}"
     );
 

@@ -196,7 +196,7 @@ fn disks_are_added_drained_and_removed_and_logs_move_while_no_record_is_lost() -
     for (line, path, because) in [
         ("drain 1", &*data, "no other disk"),
         ("remove 1", &data, "has the metadata"),
-        ("add 1", &third, "no folder"),
+        ("add 1", &third, "not a directory"),
         ("add 1", "third".as_ref(), "no absolute path"),
         ("drain 1", &third, "never used"),
         ("add 7", &third, "not in the cluster"),

@@ -105,8 +105,8 @@ fn flush_dir(opened: &File, dir: &Path) -> io::Result<()> {
             if !WARNED.swap(true, Ordering::Relaxed) {
                 tracing::warn!(
                     dir = %dir.display(),
-                    "this file system cannot flush folders: a power cut may lose files that were \
-                     made shortly before; keep the data folder on a local disk"
+                    "this file system cannot flush directories: a power cut may lose files that \
+                     were made shortly before; keep the data directory on a local disk"
                 );
             }
             Ok(())

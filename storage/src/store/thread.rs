@@ -249,7 +249,7 @@ pub(super) fn refresh_reserve(shared: &Shared) {
     match shared.reserve.room_change() {
         Some(RoomChange::Full) => tracing::warn!(
             dir = %shared.dir.display(), free, reserve,
-            "the disk is full up to its reserve: producers are refused until there is room; add \
+            "the disk is full up to its reserve: producers are rejected until there is room; add \
              space, delete topics, or shorten their retention"
         ),
         Some(RoomChange::Room) => {

@@ -115,7 +115,7 @@ fn examine(disk: &dyn Disk, dir: &Path, index: u32) -> Result<Candidate, WalOpen
         }
         FileHeader::Damaged => None,
         FileHeader::Foreign => {
-            let why = "it does not begin with the right bytes".to_owned();
+            let why = "it does not begin with the expected bytes".to_owned();
             return Err(WalOpenError::NotOurs { path, why });
         }
     };

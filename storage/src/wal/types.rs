@@ -334,8 +334,9 @@ pub enum WalOpenError {
     },
     /// A file has another length than the WAL's files.
     #[error(
-        "{} has {found} bytes instead of {expected}, as all files of this write-ahead log; restore \
-         it, or move the folder away, which loses the entries that are only there on this node",
+        "{} has {found} bytes instead of {expected}, as all files of this write-ahead log; \
+         restore it, or move the directory away, which loses the entries that are only there on \
+         this node",
         path.display()
     )]
     FileBytes {

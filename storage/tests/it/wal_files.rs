@@ -49,7 +49,7 @@ fn a_newer_version_is_refused_by_number() {
 fn a_foreign_file_is_refused_by_name() {
     refused(
         |files| files[2][0..8].fill(b'x'),
-        &["0002.wal", "does not begin with the right bytes", "move it away"],
+        &["0002.wal", "does not begin with the expected bytes", "move it away"],
     );
 }
 

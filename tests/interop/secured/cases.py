@@ -32,7 +32,7 @@ ENDED = "closed|disconnected|reset|EOF"
 #: What the log of the node says about three of the cases.
 NODE_SAYS = {
     "certificate of a stranger": "has no chain to ca.pem and is ignored",
-    "plaintext on the TLS port": "client without TLS was refused",
+    "plaintext on the TLS port": "client without TLS was rejected",
     "TLS without a login": "did not log in",
 }
 

@@ -205,7 +205,7 @@ fn a_folder_that_is_not_this_node_s_is_refused() {
     for (below, args, expected) in [
         ("", &[][..], "belongs to n7, but this node is n1"),
         ("", &["--node-id", "2"], "has \"user_data\" but no identity.json"),
-        ("not-a-folder", &[], "cannot make the folder"),
+        ("not-a-folder", &[], "cannot create the directory"),
     ] {
         let root = root.path().join(below);
         let err = refusal(&mut command(&root, args));

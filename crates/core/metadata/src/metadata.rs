@@ -344,7 +344,7 @@ impl Metadata {
                 }
                 let folders = self.bucket.as_ref().map_or(0, |bucket| bucket.own_number());
                 if partition.sealed.iter().any(|(_, sealed)| sealed.folder > folders) {
-                    return Err("a segment is in an unknown folder of the bucket");
+                    return Err("a segment is in an unknown directory of the bucket");
                 }
                 partition.verify()?;
             }

@@ -272,7 +272,7 @@ impl<'a> Registry<'a> {
         };
         // The log gets a denial that names the subject, but the client must not learn that name.
         if let Err(denied) = self.authorize(Operation::Read, subject) {
-            let why = format!("schema {given} needs the right to read a subject that has it");
+            let why = format!("schema {given} needs permission to read a subject that has it");
             return Err(denied.code.because(why));
         }
         ids.sort();

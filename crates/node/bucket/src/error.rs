@@ -14,7 +14,7 @@ pub enum BucketError {
     #[error("the store has no object {0}")]
     NotFound(String),
     /// The same request would fail again.
-    #[error("the store refuses the request: {why}; {next}")]
+    #[error("the store rejects the request: {why}; {next}")]
     Refused { why: String, next: &'static str },
     /// A write may have happened or not.
     #[error("the request to the store failed: {0}")]
@@ -73,7 +73,7 @@ impl BucketError {
             _ if code == Some("RequestTimeout") => return Self::Failed(why),
             (_, Some(416)) => TOO_SHORT,
             (_, Some(401 | 403)) => {
-                "check the credentials in the environment of walrusd, and their rights"
+                "check the credentials in the environment of walrusd, and their permissions"
             }
             (_, Some(400 | 405 | 501)) if is_bulk_deletion => {
                 "it may lack bulk deletion: set AWS_DISABLE_BULK_DELETE=true for walrusd"
@@ -108,7 +108,7 @@ impl From<Error> for BucketError {
             }
             _ if text.contains("Permission denied") => Self::Refused {
                 why: "permission denied".into(),
-                next: "let the user of walrusd read and write the folder",
+                next: "let the user of walrusd read and write the directory",
             },
             (other, None) => Self::of_cause(&other),
         }

@@ -168,7 +168,7 @@ impl Access {
             Scheme::Folder => {
                 let path = Path::new("/").join(&url.prefix);
                 if let Err(why) = fs::read_dir(&path) {
-                    let what = format!("the folder {} cannot be read: {why}", path.display());
+                    let what = format!("the directory {} cannot be read: {why}", path.display());
                     return Err(BucketError::Setup(what));
                 }
                 return Ok(Prefixed::new(bucket::in_dir(&path).map_err(invalid)?, ""));

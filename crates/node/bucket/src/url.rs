@@ -55,7 +55,7 @@ impl Url {
             }
             Scheme::Gcs => "the role roles/storage.objectUser on the bucket.".into(),
             Scheme::Azure => "the role Storage Blob Data Contributor on the container.".into(),
-            Scheme::Folder => "to read and write the folder.".into(),
+            Scheme::Folder => "to read and write the directory.".into(),
         }
     }
 }
@@ -84,7 +84,7 @@ impl FromStr for Url {
         if scheme != Scheme::Folder && (bucket.contains(['@', ':']) || rest.contains('?')) {
             refuse("credentials and the endpoint belong into the environment of walrusd")
         } else if scheme == Scheme::Folder && (!bucket.is_empty() || prefix.is_empty()) {
-            refuse("a folder needs an absolute path, like file:///mnt/backup")
+            refuse("a directory needs an absolute path, like file:///mnt/backup")
         } else if scheme != Scheme::Folder && (bucket.is_empty() || !bucket.chars().all(is_name)) {
             refuse("the name of a bucket has only letters, digits, dots, hyphens and underscores")
         } else if given.len() > URL_BYTES_MAX

@@ -323,7 +323,7 @@ impl Copying<'_> {
                 if previous_start != Some(source_start) {
                     return Ok(());
                 }
-                Err(Halt::Other(format!("the source refuses offset {}", marks.log_end)))
+                Err(Halt::Other(format!("the source rejects offset {}", marks.log_end)))
             }
             Remedy::Skip => self.skip(marks.log_end, source_start).await,
             Remedy::Stop(why) => Err(why.into()),
@@ -335,7 +335,10 @@ impl Copying<'_> {
         let worker = self.worker;
         let link = &worker.source.name;
         let missed = Stop::Missed(end..source_start);
-        let message = format!("link {link} goes on at offset {source_start} of {worker}: {missed}");
+        let message = format!(
+            "link {link} continues at offset {source_start} of {worker}: \
+             {missed}"
+        );
         // The event comes first, because the step ends this task.
         warn!(target: LOG_TARGET, "{message}");
         node_events::add_own(&worker.links.broker, Severity::Warn, message);

@@ -162,9 +162,9 @@ impl Problem {
         let since = self.0.take().map(|failure| failure.since);
         match (&error, since) {
             (Some(why), None) => {
-                warn!(target: LOG_TARGET, link, %of, %why, "a link cannot go on now; will retry");
+                warn!(target: LOG_TARGET, link, %of, %why, "a link cannot continue now; will retry");
             }
-            (None, Some(_)) => info!(target: LOG_TARGET, link, %of, "a link goes on"),
+            (None, Some(_)) => info!(target: LOG_TARGET, link, %of, "a link continues"),
             _ => {}
         }
         self.0 = error.map(|why| Failure { why, since: since.unwrap_or_else(Instant::now) });

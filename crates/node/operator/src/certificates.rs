@@ -184,7 +184,7 @@ impl Certificates {
             self.both().into_iter().zip([&self.shared.hosts[..], &peer_names()])
         {
             for flaw in identity.flaws(hosts) {
-                warn!("others may refuse this node: {}", named(identity, &flaw));
+                warn!("others may reject this node: {}", named(identity, &flaw));
             }
             for ends in
                 identity.path().iter().filter(|certificate| days_left(certificate) <= WARN_DAYS)

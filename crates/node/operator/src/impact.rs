@@ -187,7 +187,7 @@ fn report(impact: &mut NodeImpact, trouble: Trouble, mut names: Vec<String>) {
         ),
         Trouble::TooFewNodes => (
             &mut impact.stops,
-            "would refuse acks=all, with fewer active nodes than min.insync.replicas",
+            "would reject acks=all, with fewer active nodes than min.insync.replicas",
         ),
         Trouble::Unreadable => (&mut impact.stops, "would lack the only copy of older records"),
         Trouble::OneReplica => {

@@ -35,7 +35,7 @@ impl State {
         match self {
             Self::Starting(what) => Some(format!("starting: {what}")),
             Self::Ready => None,
-            Self::NoQuorum => Some("no metadata quorum answers it, so it refuses clients".into()),
+            Self::NoQuorum => Some("no metadata quorum answers it, so it rejects clients".into()),
             Self::Draining => Some("draining: the node is stopping".into()),
             Self::Failed(why) => Some(format!("failed: {why}")),
         }

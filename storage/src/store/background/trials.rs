@@ -115,7 +115,7 @@ impl Trials {
     /// Judges a trial that is over, and begins one that is wanted. A worker goes on at `due`, and
     /// none has a longer pause, so none wakes in the pause.
     pub(super) fn advance(&mut self, due: Duration, now: Duration) {
-        debug_assert!(due >= now, "work cannot go on in the past");
+        debug_assert!(due >= now, "work cannot continue in the past");
         if let Schedule::Running { begin } = self.schedule
             && now >= end_of(begin)
         {

@@ -84,7 +84,7 @@ impl Metadata {
         let fits = bucket.url.len() <= CONFIG_VALUE_BYTES_MAX
             && bucket.folders.len() <= usize::from(u8::MAX);
         if !is_own_last || !fits {
-            return Err(BucketRefusal::Invalid("the URL or the folders are invalid".into()));
+            return Err(BucketRefusal::Invalid("the URL or the directories are invalid".into()));
         }
         self.bucket = Some(Arc::new(bucket));
         Ok(())

@@ -87,8 +87,8 @@ pub enum Refusal {
     /// A copy for a seal arrived before the fence was on disk.
     #[error("the fence of the leader is not on disk yet")]
     NotFenced,
-    /// The disk failed, so its content is unknown.
-    #[error("the disk failed")]
+    /// The disk failed or the store was closed, so its content is unknown.
+    #[error("the node is stopping, or its disk failed")]
     Failed,
 }
 

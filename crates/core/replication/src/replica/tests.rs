@@ -320,9 +320,9 @@ fn a_disk_that_failed_answers_an_error_and_no_end() {
         ("fail", ""),
         ("flush 14", ""),
         ("vote", "the disk failed"),
-        ("copy 14+4 18", "the disk failed"),
+        ("copy 14+4 18", "the node is stopping, or its disk failed"),
     ]);
-    check(&[("fail", ""), ("put 10+4", "the disk failed")]);
+    check(&[("fail", ""), ("put 10+4", "the node is stopping, or its disk failed")]);
 }
 
 #[test]

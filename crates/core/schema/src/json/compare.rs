@@ -162,7 +162,7 @@ impl Comparison<'_> {
             {
                 continue;
             }
-            require!(read.is_ok(), "the reader refuses {value}; keep this value in both");
+            require!(read.is_ok(), "the reader rejects {value}; keep this value in both");
             return Err(Fault::new(format_args!(
                 "a rule of the reader cannot be checked for {value}; fix that rule, or remove it"
             )));

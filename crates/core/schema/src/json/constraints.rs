@@ -20,7 +20,7 @@ pub(super) fn compare_types(reader: &Node, types: Types) -> Verdict {
     for written in types.members().rev() {
         require!(
             reader.types.has(written),
-            "the reader refuses {}; keep this type in both",
+            "the reader rejects {}; keep this type in both",
             written.name()
         );
     }

@@ -126,9 +126,9 @@ fn protobuf_goes_by_the_numbers_of_fields() {
 fn a_json_schema_must_accept_all_that_the_writer_allows() {
     judge(Json, "{@}", &[
         ("'type':'integer','maximum':5", "'type':['number','null'],'exclusiveMaximum':6", ""),
-        ("'type':'number'", "'type':'integer'", "the reader refuses number"),
+        ("'type':'number'", "'type':'integer'", "the reader rejects number"),
         ("'maximum':5", "'exclusiveMaximum':5", "the reader's maximum"),
-        ("'enum':[1,2]", "'enum':[1]", "the reader refuses 2"),
+        ("'enum':[1,2]", "'enum':[1]", "the reader rejects 2"),
         ("'type':'string'", "'oneOf':[{'type':'null'},{'type':'string'}]", ""),
         ("", "'properties':{'a':{'type':'null'}}", "/a: the writer allows any additional"),
         ("", "'properties':{'a':{}}", ""),

@@ -20,8 +20,8 @@ pub enum BucketFailure {
     )]
     TakenOver(ClusterId),
     #[error(
-        "the bucket has lost the claim of this cluster; if it is the right bucket, and a folder is \
-         mounted, walrusctl bucket check takes the claim again"
+        "the bucket has lost the claim of this cluster; if this is the correct bucket (and its \
+         directory is mounted), walrusctl bucket check takes the claim again"
     )]
     NoClaim,
     /// This node's disk, or another node, did not give what was needed.

@@ -11,7 +11,8 @@ use super::IDENTITY;
 pub enum DataDirError {
     /// An error of the file system.
     #[error(
-        "cannot {what} {path:?}: {error}\n  next: set --data-dir to a folder that this user can write to"
+        "cannot {what} {path:?}: {error}\n  next: set --data-dir to a directory that this user \
+         can write to"
     )]
     Io { what: &'static str, path: PathBuf, error: io::Error },
     /// Another process uses the data directory.
@@ -57,15 +58,16 @@ pub enum DataDirError {
     /// The node has registered in a cluster, but its metadata log is missing. Continuing would
     /// create another metadata quorum with the same cluster id.
     #[error(
-        "{dir:?} belongs to cluster {cluster} but has no metadata log in raft_meta/: what this node \
-         knew of its topics is gone\n  next: restore that folder from a backup; if other nodes \
-         hold the cluster's metadata, remove this node there and start it with an empty --data-dir"
+        "{dir:?} belongs to cluster {cluster} but has no metadata log in raft_meta/: what this \
+         node knew of its topics is gone\n  next: restore that directory from a backup; if other \
+         nodes hold the cluster's metadata, remove this node there and start it with an empty \
+         --data-dir"
     )]
     MetadataLost { dir: PathBuf, cluster: ClusterId },
     /// There is data without an identity: it is not from walrusd, or an incomplete copy.
     #[error(
         "{dir:?} has {found:?} but no {IDENTITY}: it is not a data directory of walrusd, or not \
-         complete\n  next: set --data-dir to another folder, or restore the file from a backup"
+         complete\n  next: set --data-dir to another directory, or restore the file from a backup"
     )]
     Foreign {
         dir: PathBuf,

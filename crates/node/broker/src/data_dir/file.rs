@@ -32,13 +32,13 @@ pub(crate) fn make_dir(path: &Path) -> Result<(), DataDirError> {
         Ok(()) => {}
         // Another process created it at the same time. If it is not a directory, later steps fail.
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists && fs::is_dir(path) => {}
-        Err(error) => return Err(failed("make the folder", path)(error)),
+        Err(error) => return Err(failed("create the directory", path)(error)),
     }
     sync_dir(parent)
 }
 
 fn sync_dir(path: &Path) -> Result<(), DataDirError> {
-    fs::sync_dir(path).map_err(failed("flush the folder", path))
+    fs::sync_dir(path).map_err(failed("flush the directory", path))
 }
 
 /// The contents of a file, with a checksum of their compact JSON.

@@ -88,7 +88,7 @@ impl Disks {
                 if !dry_run {
                     self.remove_drained(entry, locks)?;
                 }
-                Ok(format!("{node} no longer uses {name}, and deletes its folder there"))
+                Ok(format!("{node} no longer uses {name}, and deletes its directory there"))
             }
             (DiskChange::Remove, None) => {
                 let lost = entry
@@ -138,7 +138,7 @@ impl Disks {
         let DiskRequest { node, path: name, change, dry_run, .. } = request;
         match change {
             DiskChange::Add if !fs::is_dir(path) => {
-                Err(refused(format!("{name} is no folder on {node}"))
+                Err(refused(format!("{name} is not a directory on {node}"))
                     .hint("mount the disk there, and let the user of walrusd write to it"))
             }
             DiskChange::Add => {

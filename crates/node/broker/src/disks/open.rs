@@ -124,7 +124,7 @@ impl Disks {
     fn note(&self, path: &Path, opened: Result<(), DiskError>) {
         if let Err(why) = opened {
             walrus_types::rare::Branch::StartWithoutDisk.reached();
-            error!(disk = %path.display(), %why, "the node goes on without a disk; see walrusctl disk list");
+            error!(disk = %path.display(), %why, "the node continues without a disk; see walrusctl disk list");
             self.set_problem(path, Some(why.0));
         }
     }
@@ -309,7 +309,7 @@ fn remove_dir(dir: &Path) -> io::Result<()> {
 /// Deletes a directory that the list does not name any more.
 pub(super) fn delete(folder: &Path) {
     if let Err(why) = remove_dir(folder) {
-        warn!(folder = %folder.display(), %why, "cannot delete a folder that is no longer used; it may hold records, so delete it by hand");
+        warn!(folder = %folder.display(), %why, "cannot delete a directory that is no longer used; it may hold records, so delete it by hand");
     }
 }
 

@@ -222,7 +222,7 @@ impl Partition {
             return self.close_locked(core, &AppendFailure::Storage(why.to_string()));
         }
         self.close_locked(core, &AppendFailure::NotLeader);
-        self.context.lease.set_fenced("a partition that cannot go on");
+        self.context.lease.set_fenced("a partition that cannot continue");
     }
 
     /// The uncommitted part of the open segment.

@@ -155,7 +155,7 @@ impl Broker {
         {
             let topic = &topic.name;
             let partition = id.partition;
-            error!(%topic, %partition, %why, "clients cannot go on: the partition cannot {attempt}");
+            error!(%topic, %partition, %why, "clients cannot continue: the partition cannot {attempt}");
         }
     }
 

@@ -177,7 +177,7 @@ impl Partition {
                 advance = leader.acked(position.epoch, member, position.durable);
             }
             AppendAnswer::Refused { epoch: of, stream, refusal } if *of == epoch => {
-                debug!(partition = %self.id(), peer = %from.node, %refusal, "follower refused an append");
+                debug!(partition = %self.id(), peer = %from.node, %refusal, "follower rejected an append");
                 let of = (from.node, *stream);
                 followers.senders.refused(of, refusal, now, &mut followers.effects);
             }

@@ -24,8 +24,8 @@ impl MisdirectedClients {
         if named.len() < REMEMBERED_MAX && named.insert((address.ip(), who.clone())) {
             warn!(
                 %address,
-                "{who} connected to the peer port, which is for nodes, and is refused; next: give it \
-                 an address of the client port (--client-port)"
+                "{who} connected to the peer port, which is for nodes, and is rejected; next: \
+                 give it an address of the client port (--client-port)"
             );
         }
         true

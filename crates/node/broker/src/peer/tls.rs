@@ -54,8 +54,8 @@ impl PeerTls {
             if self.is_required {
                 warn!(
                     %address,
-                    "a connection without TLS to the peer port was refused; next: start that node with \
-                     --tls-dir, or this one with --tls optional"
+                    "a connection without TLS to the peer port was rejected; next: start that \
+                     node with --tls-dir, or this one with --tls optional"
                 );
                 return None;
             }
@@ -70,7 +70,7 @@ impl PeerTls {
                 let subject = shown.map(|shown| shown.subject).unwrap_or_default();
                 warn!(
                     %address, subject,
-                    "a connection to the peer port was refused: its certificate is not for \
+                    "a connection to the peer port was rejected: its certificate is not for \
                      {PEER_NAME}; next: walrusctl tls issue node, or add that name"
                 );
                 None

@@ -374,7 +374,7 @@ impl Checked {
             ResourceType::Cluster => "cluster".to_owned(),
             other => format!("{other}:{name}"),
         };
-        let why = format!("{principal} has no right to {operation} {what}");
+        let why = format!("{principal} has no permission to {operation} {what}");
         let command =
             format!("walrusctl acl allow {} {useful} {}", in_shell(user), in_shell(&what));
         let message = format!("{why}: an administrator can give it with {command}");

@@ -67,8 +67,8 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
         {
             info!(
                 %address, count,
-                "a client that did not log in was refused; next: set security.protocol=SASL_SSL, or \
-                 a client certificate"
+                "a client that did not log in was rejected; next: set \
+                 security.protocol=SASL_SSL, or a client certificate"
             );
         }
         return Reply::Close;

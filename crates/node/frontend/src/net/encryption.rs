@@ -60,8 +60,8 @@ pub(crate) async fn begin(
     if let Some(count) = frontend.warnings.failed_logins.note(format!("{address} no TLS"), now) {
         info!(
             %address, count,
-            "a client without TLS was refused; next: set security.protocol=SSL or SASL_SSL in the \
-             client"
+            "a client without TLS was rejected; next: set security.protocol=SSL or SASL_SSL in \
+             the client"
         );
     }
     walrus_tls::close(stream).await;

@@ -99,8 +99,8 @@ kafka! {
             remedy "send smaller records, or raise the limit: walrusctl topic alter TOPIC --set \
                 max.message.bytes=BYTES";
         InvalidRecord means "a record breaks a rule of the topic or of the format",
-            remedy "make the producer keep the rule that the message names, or change the rule: \
-                walrusctl topic describe TOPIC shows the configs";
+            remedy "fix the producer, or change the rule that the message names: walrusctl topic \
+                describe TOPIC shows the configs";
         InvalidTimestamp means "the timestamp of a record is too far from the time of the node",
             remedy "correct the clock or the timestamps of the producer, or raise the limit that \
                 the message names";
@@ -123,7 +123,7 @@ kafka! {
             remedy "restart the client, so that it looks up the topic again";
         InvalidTopicException means "the name of the topic is not valid, or the topic is internal",
             remedy "correct the name in the client";
-        ListenerNotFound means "the leader has no listener with the name that the client uses",
+        ListenerNotFound means "the leader lacks the listener that the client uses",
             remedy "start all nodes with the same --listener names";
         TopicAuthorizationFailed means "no ACL allows this use of the topic",
             remedy "see the ACLs: walrusctl acl list";
@@ -138,14 +138,14 @@ kafka! {
         SaslAuthenticationFailed means "the user, the password or the token is wrong",
             remedy "correct the login of the client; walrusctl user list shows the users";
         UnsupportedSaslMechanism means "the listener does not offer the client's sasl.mechanism",
-            remedy "set sasl.mechanism to one that --login of the nodes allows, which the error \
-                in the client lists; PLAIN and OAUTHBEARER also need TLS";
-        IllegalSaslState means "the client uses SASL on a listener without logins, or not in the \
-            right order",
+            remedy "use a sasl.mechanism that the client's error lists (see --login); PLAIN and \
+                OAUTHBEARER also need TLS";
+        IllegalSaslState means "the client uses SASL on a listener without logins, or sends SASL \
+            requests out of order",
             remedy "set security.protocol in the client to what the listener expects";
         InconsistentGroupProtocol means "the members of the group have no assignment strategy or \
             protocol in common",
-            remedy "give all members the same partition.assignment.strategy, and other \
+            remedy "give all members the same partition.assignment.strategy; give other \
                 applications their own group.id";
         UnsupportedAssignor means "the node does not know the consumer's group.remote.assignor",
             remedy "set it to uniform or range";
@@ -159,7 +159,7 @@ kafka! {
             remedy "give each consumer its own group.instance.id";
         UnreleasedInstanceId means "another member still has this group.instance.id",
             remedy "give each consumer its own group.instance.id";
-        GroupMaxSizeReached means "the group has as many members as it may have",
+        GroupMaxSizeReached means "the group has reached its member limit",
             remedy "run fewer members; walrusctl group get GROUP lists them";
         GroupIdNotFound means "the group does not exist, or is a group of another type",
             remedy "give each kind of application its own group.id";
@@ -175,10 +175,10 @@ kafka! {
             remedy "stop them first; walrusctl group get GROUP lists them";
         StreamsInvalidTopology means "the topology of the Streams application is not valid",
             remedy "correct the application";
-        InvalidRecordState means "the worker acknowledges a record that it does not hold, mostly \
-            because its lock has expired",
+        InvalidRecordState means "the worker acknowledges a record that it does not hold, \
+            usually because the lock expired",
             remedy "work faster, or raise share.record.lock.duration.ms of the group";
-        ShareSessionLimitReached means "the node has as many share sessions as it may have",
+        ShareSessionLimitReached means "the node has reached its limit of share sessions",
             remedy "run fewer workers, or add nodes";
         ProducerFenced means "another producer has taken the same transactional.id, or the \
             transaction has timed out",
@@ -195,8 +195,8 @@ kafka! {
             limit of the node",
             remedy "lower it in the producer, or raise the limit that walrusctl config list \
                 shows for transactions";
-        InvalidTxnState means "the request does not fit the state of the transaction, mostly \
-            because that has timed out",
+        InvalidTxnState means "the transaction is in the wrong state, usually because it timed \
+            out",
             remedy "end transactions within transaction.timeout.ms; to see it: walrusctl txn \
                 describe TRANSACTION";
         TransactionAbortable means "the transaction has failed, and the producer has to abort it",
@@ -265,8 +265,7 @@ kafka! {
             remedy "see walrusctl cluster health";
         CoordinatorLoadInProgress means "the coordinator is loading or busy",
             remedy "see walrusctl cluster health";
-        RebootstrapRequired means "the address at which the client expects one node leads to \
-            another node, or to another cluster",
+        RebootstrapRequired means "a node's address led the client to a different node or cluster",
             remedy "check that each node advertises an address that leads only to itself; the \
                 client starts again from bootstrap.servers";
         UnstableOffsetCommit means "an open transaction has committed offsets of the group",
@@ -307,10 +306,10 @@ own! {
         means "the user of the connection was deleted",
         remedy "give the client another user; walrusctl user list shows them";
     TLS_REQUIRED = "TlsRequired", Fault,
-        means "the client does not use TLS, and the port does",
+        means "the port requires TLS, but the client uses none",
         remedy "set security.protocol=SSL or SASL_SSL in the client";
     TLS_NOT_OFFERED = "TlsNotOffered", Fault,
-        means "the client uses TLS, and the port does not",
+        means "the client uses TLS, but the port does not",
         remedy "set security.protocol=PLAINTEXT in the client, or start walrusd with --tls-dir";
     HANDSHAKE_FAILED = "TlsHandshakeFailed", Fault,
         means "the TLS handshake has failed",
@@ -326,7 +325,7 @@ own! {
             shows it";
     UNSUPPORTED_REQUEST = "UnsupportedRequest", Fault,
         means "the node does not serve this API or this version of it",
-        remedy "upgrade the client, and do not fix its protocol version; docs/kafka.md lists the \
+        remedy "upgrade the client, and do not pin its protocol version; docs/kafka.md lists the \
             APIs";
     CONNECTION_LIMIT = "TooManyConnections", Fault,
         means "a limit on connections is reached",
@@ -334,13 +333,13 @@ own! {
             limit";
     CONNECTION_RATE = "ConnectionRateExceeded", Fault,
         means "the address opens connections faster than its connection_creation_rate allows",
-        remedy "let the client keep its connections, or raise the quota: walrusctl quota list";
+        remedy "make the client reuse its connections, or raise the quota: walrusctl quota list";
     EXPELLED_MEMBER = "CommitOfUnknownMember", Fault,
-        means "the group has removed the consumer before its commit, mostly because it took \
-            longer than max.poll.interval.ms or session.timeout.ms",
-        remedy "let the consumer poll more often or fewer records, or raise max.poll.interval.ms";
+        means "the consumer was removed from the group before its commit, usually for exceeding \
+            max.poll.interval.ms or session.timeout.ms",
+        remedy "poll more often, lower max.poll.records, or raise max.poll.interval.ms";
     COMMIT_FROM_OUTSIDE = "CommitFromOutside", Fault,
-        means "the client has not joined the group, as with assign(), and the group has members",
+        means "a non-member, such as a consumer using assign(), commits to a group with members",
         remedy "give the client its own group.id, or stop the members first";
     TEXT_COMMAND_FAILED = "TextCommandFailed", Fault,
         means "a command of the text protocol has failed",

@@ -31,8 +31,8 @@ const LARGE_BYTES: usize = 17 << 20;
 const CLOCK_OFF_MS_MAX: u64 = 300_000;
 const RULES: [&str; 2] = [
     "The bucket needs a rule that aborts incomplete multipart uploads after a day.",
-    "Against ransomware, use versioning with a rule that frees old versions, and give the nodes no \
-     right to delete versions.",
+    "Against ransomware, use versioning with a rule that frees old versions, and give the nodes \
+     no permission to delete versions.",
 ];
 
 /// An object that another node should read and delete.
@@ -194,7 +194,7 @@ pub(super) async fn try_nodes(
         };
         bucket.delete(vec![probe.name]).await?;
         task.advance();
-        let next = "give all nodes the same credentials, or mount the same folder on all";
+        let next = "give all nodes the same credentials, or mount the same directory on all";
         tried.map_err(|why| {
             Failed::new(Code::Refused, format!("{node} cannot use the bucket: {why}"), next)
         })

@@ -141,8 +141,8 @@ pub(super) async fn purge(broker: &Arc<Broker>, task: &Task, name: &str) -> Resu
     task.step("deleting objects", 0);
     let deleted = backup::purge(broker, &ids).await?;
     task.note(format!(
-        "{deleted} objects were deleted. Those that a fork uses stay. The newest records go with \
-         their tails, when the other topics in these are uploaded."
+        "{deleted} objects were deleted. Objects that a fork uses stay. The newest records share \
+         objects with other topics, and are deleted once those topics are uploaded."
     ));
     Ok(())
 }

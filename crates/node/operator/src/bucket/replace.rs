@@ -114,7 +114,10 @@ fn plan(operator: &Operator, task: &Task, url: Option<&Url>, discard: bool) -> R
         if status.url == Some(url.to_string()) {
             return refuse(format!("{url} is the bucket of the cluster"), "walrusctl bucket check");
         }
-        task.note("The nodes upload their segments again. Until they have, a restore lacks these.");
+        task.note(
+            "The nodes upload their segments again. Until then, a restore lacks these \
+             segments.",
+        );
     } else if let Some(topic) =
         metadata.topics().find(|topic| operator.broker.view(topic).config.is_tiered)
     {

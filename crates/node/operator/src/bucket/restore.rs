@@ -115,7 +115,7 @@ fn warn_if_open(operator: &Operator, task: &Task, source: &Security, only_plan: 
     } else if !source.rules().is_empty() && config.rules() != Rules::Applied {
         "ACLs, but this node applies none"
     } else if !source.is_empty() && config.security.tls() != Tls::Required {
-        "users or tokens, but this node needs no TLS, so its admin port obeys everybody"
+        "users or tokens, but this node needs no TLS, so anybody can use its admin port"
     } else {
         return;
     };
@@ -198,7 +198,7 @@ async fn source(bucket: &Bucket, named: Option<&str>) -> Result<ClusterId, Faile
         [] => Failed::new(
             Code::NotFound,
             format!("{} has no cluster", bucket.url()),
-            "give the URL that walrusctl bucket add got",
+            "use the same URL as in walrusctl bucket add",
         ),
         _ => Failed::new(
             Code::NotFound,

@@ -69,9 +69,9 @@ pub(super) async fn run(
     let unread: u64 =
         lost.iter().map(|(object, _)| object.end.since(object.name.segment.base.max(start))).sum();
     task.note(format!(
-        "This deletes offsets {start} to {} of {topic}/{partition}, of which {} can still be read. \
-         Consumers before offset {to} go on by their auto.offset.reset: with latest they skip all \
-         later records too.",
+        "This deletes offsets {start} to {} of {topic}/{partition}, of which {} can still be \
+         read. Consumers before offset {to} follow their auto.offset.reset: with latest they \
+         skip all later records too.",
         to.plus(-1),
         to.since(start).saturating_sub(unread),
     ));

@@ -157,7 +157,11 @@ impl Touched {
             ));
         }
         if self.begins_compaction() {
-            effects.push("compaction deletes all but the newest record of each key, and new records without a key are refused".into());
+            effects.push(
+                "compaction deletes all but the newest record of each key, and new \
+                 records without a key are rejected"
+                    .into(),
+            );
             if status.records > 0 {
                 effects.push(keys_text(survey.samples.get(&self.topic.id), status.records));
             }
@@ -170,7 +174,11 @@ impl Touched {
             effects.push(copies_text(after, status));
         }
         if self.stops_producers() {
-            effects.push("it has fewer replicas than min.insync.replicas: producers with acks=all are refused".into());
+            effects.push(
+                "it has fewer replicas than min.insync.replicas: producers with \
+                 acks=all are rejected"
+                    .into(),
+            );
         }
         effects.extend(producers::rejected(&self.old, &self.new, status));
         effects.extend(users_text(status, groups));

@@ -93,7 +93,11 @@ pub async fn may_stop(operator: Option<&Arc<Operator>>, state: &State) -> bool {
     };
     let Err(why) = locked else { return true };
     if MEMORY.lock().refuse(&why, Instant::now()) {
-        warn!(why, "the node should stop, and waits; walrusctl node release lets it stop anyway");
+        warn!(
+            why,
+            "the node was asked to stop, and waits; walrusctl node release lets it stop \
+             anyway"
+        );
     }
     false
 }

@@ -19,7 +19,7 @@ pub(super) fn finding(link: &str, found: &Mismatched) -> Finding {
             let what =
                 format!("link {link} leaves out {name}, because another topic here has this name");
             warning(FindingCode::LinkTopicStranded, name, what).next(format!(
-                "if the source has the right records: walrusctl topic delete {topic}; to keep \
+                "if the source has the correct records: walrusctl topic delete {topic}; to keep \
                  both apart, add !{name} to the topics of the link"
             ))
         }
@@ -49,15 +49,17 @@ pub(super) fn finding(link: &str, found: &Mismatched) -> Finding {
                 "no site accepts records for {name}: it is a mirror here and at the source of \
                  link {link}"
             );
-            warning(FindingCode::LinkNoWriter, name, what)
-                .next(format!("at the site that is to write it: walrusctl link promote {topic}"))
+            warning(FindingCode::LinkNoWriter, name, what).next(format!(
+                "at the site that should accept writes: walrusctl link promote \
+                     {topic}"
+            ))
         }
         Mismatch::TwoWriters => {
             let what = format!(
                 "two sites accept records for {name}: this one, and the source of link {link}"
             );
             warning(FindingCode::LinkTwoWriters, name, what).next(format!(
-                "at the site that is to follow: walrusctl link demote {topic}, and then \
+                "at the site that should be the mirror: walrusctl link demote {topic}, and then \
                  walrusctl link rewind {topic}"
             ))
         }

@@ -84,7 +84,7 @@ fn readiness(partition: &LinkPartition, quiet_ms: u64) -> Readiness {
     }
     if partition.quiet_ms < quiet_ms {
         return Readiness::Waiting(format!(
-            "producers at the source have to rest for {}, and have for {}",
+            "producers at the source must be idle for {}, and have been idle for {}",
             span(quiet_ms),
             span(partition.quiet_ms)
         ));
@@ -126,10 +126,10 @@ pub(super) fn failover(topics: &[LinkTopic], plan: &mut LinkPlan) {
         ));
     }
     plan.effects.push(
-        "groups go on at their last copied offsets, and read again what they have read since"
+        "groups continue at their last copied offsets, and read again what they have read since"
             .into(),
     );
-    plan.effects.push("the source takes writes for as long as producers reach it".into());
+    plan.effects.push("the source accepts writes for as long as producers reach it".into());
 }
 
 /// A sentence about the records that a partition lacks after a failover.

@@ -87,7 +87,11 @@ pub async fn change(operator: &Operator, request: &LinkRequest) -> Result<LinkPl
     }
     let is_repeated = |topic: &String| is_as_asked(&metadata, request, topic);
     if !request.topics.is_empty() && request.topics.iter().all(is_repeated) {
-        let effects = vec!["nothing changes, because all these topics are as asked already".into()];
+        let effects = vec![
+            "nothing changes, because all these topics are already in the \
+             requested state"
+                .into(),
+        ];
         return Ok(LinkPlan { effects, is_done: !request.dry_run, ..LinkPlan::default() });
     }
     let mut planner = Planner { operator, metadata: &metadata, request, plan: LinkPlan::default() };

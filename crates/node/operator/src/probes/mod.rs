@@ -141,7 +141,7 @@ impl Test<'_> {
         if let Some(read) = target::write_and_read(self.operator, self.id, bytes.clone()).await {
             let failure = match read {
                 Ok(read) if read == bytes => None,
-                Ok(_) => Some("it has read other bytes than it has written".to_owned()),
+                Ok(_) => Some("the bytes that it read differ from those that it wrote".to_owned()),
                 Err(why) => Some(why),
             };
             probes.push(self.probe(ProbeKind::WriteAndRead, failure));

@@ -41,7 +41,7 @@ fn long_lists_are_compared_in_one_pass() {
     for (keyword, count, entry) in lists {
         let shorter = format!("{{'{keyword}':[{}]}}", listed(count, |index| entry(index + 1)));
         let longer = format!("{{'{keyword}':[{}]}}", listed(count + 1, entry));
-        let rejection = if keyword == "anyOf" { "/kind: the reader" } else { "the reader refuses" };
+        let rejection = if keyword == "anyOf" { "/kind: the reader" } else { "the reader rejects" };
         compare(&[(&shorter, &longer, ""), (&longer, &shorter, rejection)]);
     }
 }
@@ -78,7 +78,7 @@ fn a_change_of_annotations_is_always_compatible() {
 fn a_property_or_a_value_with_the_name_of_an_annotation_is_not_one() {
     compare(&[
         ("{'not':{'properties':{'title':false}}}", "{'not':{'properties':{'title':true}}}", "\"not\" is new"),
-        ("{'const':{'description':'a'}}", "{'const':{'description':'b'}}", "the reader refuses"),
+        ("{'const':{'description':'a'}}", "{'const':{'description':'b'}}", "the reader rejects"),
         ("{'$ref':'#/examples/0','examples':[true]}", "{'$ref':'#/examples/0','examples':[false]}", "the reader forbids"),
     ]);
 }

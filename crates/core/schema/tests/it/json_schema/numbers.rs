@@ -57,7 +57,8 @@ fn comparison_uses_all_digits() {
     compare(&[
         ("{'maximum':1e20}", "{'maximum':99999999999999999999.99}", "the reader's maximum"),
         ("{'maximum':99999999999999999999.99}", "{'maximum':1e20}", ""),
-        ("{'const':0.10000000000000000001}", "{'const':0.1}", "the reader refuses 0.10000000000000000001"),
+        ("{'const':0.10000000000000000001}", "{'const':0.1}", "the reader rejects \
+             0.10000000000000000001"),
         ("{'not':{'const':10}}", "{'not':{'const':1.0e1}}", ""),
         ("{'multipleOf':0.3}", "{'multipleOf':0.1}", ""),
         ("{'multipleOf':0.30000000000000001}", "{'multipleOf':0.1}", "the reader's multipleOf"),

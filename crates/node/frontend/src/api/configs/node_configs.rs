@@ -31,7 +31,9 @@ struct NodeEntry {
 
 const BYTES_PER_SECOND: Values = Values::Numbers(&[(0, i64::MAX)]);
 const AT_LEAST_ONE: Values = Values::Numbers(&[(1, i32::MAX as i64)]);
-const COPYING: &str = "Bytes per second of sealed segments that the node sends and receives as copies, in place of repair.mib-per-second. The lower of the two rates applies, 64 KiB at least, to copies that begin afterwards";
+const COPYING: &str = "Bytes per second for copying sealed segments between nodes; overrides \
+     repair.mib-per-second. New copies use the lower of the leader and follower rates, at least \
+     64 KiB";
 const THREADS: &str = "No effect: the number of threads follows the number of cores";
 const CLEANER: &str = "No effect: see the settings compaction.* of the node";
 
@@ -90,7 +92,8 @@ const KEPT: &[NodeEntry] = &[
         KafkaKind::Int,
         AT_LEAST_ONE,
         None,
-        "Most partitions that are compacted at once, in place of compaction.threads and within its range",
+        "Maximum number of parallel compactions, in place of compaction.threads and within its \
+         range",
     ),
     kept_entry("num.io.threads", KafkaKind::Int, AT_LEAST_ONE, Some("8"), THREADS),
     kept_entry("num.network.threads", KafkaKind::Int, AT_LEAST_ONE, Some("3"), THREADS),

@@ -81,6 +81,6 @@ pub(super) fn check_sees(
     }
     Err(Refusal::new(
         ResponseError::TopicAuthorizationFailed,
-        "the group reads topics that this client has no right to describe",
+        "the group reads topics that this client has no permission to describe",
     ))
 }

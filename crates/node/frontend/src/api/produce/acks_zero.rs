@@ -36,7 +36,7 @@ impl AcksZeroErrors {
         let error = refusal.code;
         let why = &refusal.message;
         warn!(%client, topic, partition, ?error, why, others,
-            "a Produce with acks=0 was refused: its connection is closed, so that the client \
+            "a Produce with acks=0 was rejected: its connection is closed, so that the client \
              requests metadata and finds the leader");
     }
 

@@ -56,7 +56,7 @@ fn a_missing_topic_is_a_fault_for_a_producer_and_an_answer_for_a_tool() {
 fn the_docs_have_every_reason() {
     let all = || KAFKA.iter().map(|(_, reason)| reason).chain(OWN);
     let table = |class| {
-        let mut table = "| error | means | do |\n|---|---|---|\n".to_owned();
+        let mut table = "| error | meaning | what to do |\n|---|---|---|\n".to_owned();
         for Reason { name, meaning, remedy, .. } in all().filter(|reason| reason.class == class) {
             writeln!(table, "| `{name}` | {meaning} | {remedy} |").unwrap();
         }

@@ -11,8 +11,8 @@ fn seconds(ms: u64) -> f64 {
 pub(super) const BUCKET: &[Family] = &[
     Family::gauge(
         "walrus_bucket_rpo_seconds",
-        "Age of the oldest acknowledged record that the bucket lacks, in partitions that this node \
-         leads; for the 100 topics with the oldest",
+        "Age of the oldest acknowledged record not yet uploaded, in partitions that this node \
+         leads; only the worst 100 topics",
         |node, out| {
             for exposed in node.facts.bucket.iter().flat_map(|view| &view.exposed) {
                 out.of(&[&exposed.topic], seconds(exposed.age_ms));
@@ -78,7 +78,7 @@ pub(super) const BUCKET: &[Family] = &[
     ),
     Family::gauge(
         "walrus_bucket_snapshot_lag_seconds",
-        "On the controller: for how long the metadata has had changes that the bucket lacks",
+        "On the controller: age of the oldest metadata change not yet uploaded",
         |node, out| {
             out.known(
                 node.facts.bucket.as_ref().and_then(|view| view.snapshot_lag_ms).map(seconds),

@@ -14,7 +14,7 @@ pub(super) const NODE: &[Family] = &[
     .by(&["version"]),
     Family::old("walrus_build", "walrus_build_info", |_, out| out.of(&[VERSION], 1))
         .by(&["version"]),
-    Family::gauge("walrus_state", "1 for the state of the node, 0 for the others", |node, out| {
+    Family::gauge("walrus_state", "1 for the node's current state, else 0", |node, out| {
         for name in ["starting", "ready", "no_quorum", "draining", "failed"] {
             out.of(&[name], u64::from(name == node.state.name()));
         }
@@ -79,7 +79,7 @@ pub(super) const CLIENTS: &[Family] = &[
     ),
     Family::counter(
         "walrus_requests_denied_total",
-        "Uses of a topic, group or the cluster that the rules denied, or would have",
+        "Operations that ACLs denied, or would deny if enforced",
         |node, out| out.known(node.facts.denied),
     ),
     Family::counter(
@@ -94,7 +94,7 @@ pub(super) const CLIENTS: &[Family] = &[
     .by(&["request", "reason"]),
     Family::counter(
         "walrus_audit_events_dropped_total",
-        "Events that the audit log lacks, because its disk was too slow",
+        "Audit events dropped because the disk was too slow",
         |node, out| out.known(node.facts.audit_dropped),
     ),
     Family::gauge(

@@ -137,7 +137,7 @@ pub(super) const GROUPS: &[Family] = &[
     .by(&["group", "topic", "partition", "state"]),
     Family::counter(
         "walrus_queue_records_total",
-        "What has become of the records of a share group, since its start or its reset",
+        "Records of a share group by outcome, since its start or reset",
         |node, out| queues(node, out, QueueStatus::totals),
     )
     .by(&["group", "topic", "partition", "outcome"]),
@@ -160,14 +160,13 @@ pub(super) const GROUPS: &[Family] = &[
     .by(PLACE),
     Family::gauge(
         "walrus_group_retention_risk_seconds",
-        "Time until retention deletes a record that a group will not have read by then; missing if \
-         it reads all in time",
+        "Time until retention overtakes a group; missing if the group reads fast enough",
         |node, out| places_in_seconds(node, out, |place| place.risk_ms),
     )
     .by(PLACE),
     Family::gauge(
         "walrus_group_partitions_left_out",
-        "Partitions of groups that are missing above because of a limit",
+        "Partitions omitted from the group metrics because of a limit",
         |node, out| groups(node, out, |lags| lags.left_out),
     ),
     Family::gauge(

@@ -78,7 +78,7 @@ pub(super) const SCHEMAS: &[Family] = &[
     ),
     Family::counter(
         "walrus_schema_invalid_records_total",
-        "Records that have failed the schema validation of their topic, refused or not",
+        "Records that have failed the schema validation of their topic, rejected or not",
         |node, out| out.known(node.facts.invalid_records),
     ),
 ];

@@ -5,22 +5,18 @@ use walrus_admin_api::{finding::Finding, health::Verdict, printable};
 use crate::metrics::{family::Family, format::Samples};
 
 pub(super) const HEALTH: &[Family] = &[
-    Family::gauge(
-        "walrus_health",
-        "1 for the verdict on the cluster, 0 for the others",
-        |node, out| {
-            let Some(health) = &node.facts.health else { return };
-            for (name, verdict) in
-                [("ok", Verdict::Ok), ("degraded", Verdict::Degraded), ("failed", Verdict::Failed)]
-            {
-                out.of(&[name], u8::from(verdict == health.verdict));
-            }
-        },
-    )
+    Family::gauge("walrus_health", "1 for the current health verdict, else 0", |node, out| {
+        let Some(health) = &node.facts.health else { return };
+        for (name, verdict) in
+            [("ok", Verdict::Ok), ("degraded", Verdict::Degraded), ("failed", Verdict::Failed)]
+        {
+            out.of(&[name], u8::from(verdict == health.verdict));
+        }
+    })
     .by(&["verdict"]),
     Family::gauge(
         "walrus_health_finding",
-        "1 for each finding; caused_by is empty for a cause",
+        "1 for each finding; caused_by is empty for a root cause",
         |node, out| {
             for finding in node.facts.health.iter().flat_map(|health| &health.findings) {
                 sample(out, finding, finding.caused_by.as_deref().or(Some("")));

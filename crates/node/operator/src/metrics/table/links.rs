@@ -23,7 +23,7 @@ pub(super) const LINKS: &[Family] = &[
     .by(LABELS),
     Family::gauge(
         "walrus_link_lag_seconds",
-        "For how long the copy of these partitions has been behind",
+        "How long the mirror has been behind its source",
         |node, out| {
             for mirror in &node.facts.links {
                 out.of(
@@ -36,7 +36,7 @@ pub(super) const LINKS: &[Family] = &[
     .by(LABELS),
     Family::gauge(
         "walrus_link_problem",
-        "1 if one of these partitions fails, has stopped or is stale",
+        "1 if a mirrored partition fails, has stopped or is stale",
         |node, out| {
             for mirror in &node.facts.links {
                 out.of(
@@ -49,7 +49,7 @@ pub(super) const LINKS: &[Family] = &[
     .by(LABELS),
     Family::gauge(
         "walrus_link_groups_differing",
-        "Groups of this node whose offsets differ from the source's, and that the link leaves so",
+        "Groups of this node whose offsets differ from the source's and are not overwritten",
         |node, out| {
             for groups in &node.facts.link_groups {
                 out.of(&[&groups.link], groups.differing);
@@ -59,7 +59,7 @@ pub(super) const LINKS: &[Family] = &[
     .by(&["link"]),
     Family::gauge(
         "walrus_link_groups_waiting",
-        "Groups of this node whose members the link does not let in",
+        "Groups of this node whose members the link keeps from joining",
         |node, out| {
             for groups in &node.facts.link_groups {
                 out.of(&[&groups.link], groups.waiting);

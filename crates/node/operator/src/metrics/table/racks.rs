@@ -9,7 +9,8 @@ use crate::metrics::{
 
 pub(super) const RACKS: &[Family] = &[Family::counter(
     "walrus_rack_traffic_bytes_total",
-    "Bytes exchanged with clients and nodes in the same rack, in another or in an unknown one; only one node counts each",
+    "Bytes exchanged with clients and nodes in the same, another or an unknown rack; each byte \
+     is counted once",
     traffic,
 )
 .by(&["cause", "locality"])];

@@ -59,7 +59,7 @@ pub(super) const WAL: &[Family] = &[
     ),
     Family::gauge(
         "walrus_wal_kept_bytes",
-        "Size of the files of the write-ahead log that are kept as the home of their batches",
+        "Size of kept files: write-ahead log files that store batches long-term",
         |node, out| out.known(node.facts.kept_files.map(|kept| kept.bytes)),
     ),
     Family::gauge(
@@ -185,7 +185,7 @@ pub(super) const STORAGE: &[Family] = &[
     ),
     Family::gauge(
         "walrus_disk_free_bytes",
-        "Free space on the disk of the data folder",
+        "Free space on the disk of the data directory",
         |node, out| out.known(node.facts.disk_free_bytes),
     ),
     Family::gauge(
@@ -243,7 +243,7 @@ pub(super) const STORAGE: &[Family] = &[
     ),
     Family::gauge(
         "walrus_partitions_failing",
-        "Partitions whose requests have failed on this node for 10 seconds, so that clients cannot go on; counts up to 100",
+        "Partitions whose requests have failed on this node for 10 seconds; counts up to 100",
         |node, out| out.known(node.facts.failing_partitions),
     ),
 ];

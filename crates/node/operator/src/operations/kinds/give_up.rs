@@ -148,7 +148,7 @@ fn plan_for(metadata: &Metadata, found: &Result<GiveUp, ApiError>) -> Judged {
         let segments = count(more, "more segment");
         judged.effects.push(format!("offsets of {segments} are given up; -o json lists all"));
     }
-    judged.effects.push("consumers pass these offsets, and all other records stay".to_owned());
+    judged.effects.push("consumers skip these offsets, and all other records stay".to_owned());
     judged.warnings.push(format!("the records at {offsets} offsets are lost for good"));
     for node in absent {
         judged

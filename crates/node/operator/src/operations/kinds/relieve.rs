@@ -46,8 +46,8 @@ impl Planner for Request {
                 Size(has),
                 Size(movable_bytes)
             );
-            let next =
-                "name less, or add a node to its rack; a disk takes segments while under 80 % full";
+            let next = "choose a smaller amount, or add a node to its rack; a disk takes \
+                 segments while under 80 % full";
             return Ok(refused(Code::Refused, what, next));
         }
         let effect = format!(

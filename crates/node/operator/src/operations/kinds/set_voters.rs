@@ -52,7 +52,7 @@ impl Planner for Request {
             }
             racks.extend(node.rack.as_deref());
         }
-        let effect = "these nodes vote; another one stands in for one that is down for minutes";
+        let effect = "these nodes vote; if a voter is down for minutes, another node replaces it";
         let mut judged = planned(work, 1, effect.to_owned());
         let is_needed =
             |rack: &&&str| 2 * racks.iter().filter(|other| other == rack).count() >= ids.len();
