@@ -4,7 +4,7 @@
 # `walrusd recover`: what it names is there, what it cuts off is gone, and consumers skip nothing.
 
 playbook: 1
-about: A cluster that has lost its majority comes back as the plan says, and its clients go on
+about: A cluster that has lost its majority comes back as the plan says, and its clients continue
 
 cluster:
   settings:

@@ -4,7 +4,7 @@
 # share groups. There is no bucket, so the replicas are the only copies.
 
 playbook: 1
-about: What a running node has is readable, and a partition goes on after an accepted loss
+about: What a running node has is readable, and a partition continues after an accepted loss
 
 cluster:
   settings:

@@ -3,7 +3,7 @@
 # One node after the other is restarted or killed while clients work.
 
 playbook: 1
-about: Clients go on while single nodes end and come back
+about: Clients continue while single nodes end and come back
 
 # Another length for one run: --set duration=10m
 vars:

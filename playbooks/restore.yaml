@@ -4,7 +4,7 @@
 # restore: what the plan names is there, what it cuts off is gone, and consumers skip nothing.
 
 playbook: 1
-about: A cluster that was lost comes back from its bucket as the plan says, and its clients go on
+about: A cluster that was lost comes back from its bucket as the plan says, and its clients continue
 
 vars:
   bucket: folder

@@ -4,7 +4,7 @@
 # fails and is replaced.
 
 playbook: 1
-about: A disk that fills, fails or is drained loses no record, and its node goes on
+about: A disk that fills, fails or is drained loses no record, and its node continues
 
 cluster:
   settings: {storage.wal-ring-bytes: 128MiB}

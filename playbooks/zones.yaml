@@ -4,7 +4,7 @@
 # cluster is healthy only when every segment has a replica in each zone again.
 
 playbook: 1
-about: Clients go on while each of three zones fails in turn, and its replicas come back with it
+about: Clients continue while each of three zones fails in turn, and its replicas come back with it
 
 cluster:
   nodes: 9

@@ -112,7 +112,7 @@ fn keys(keys: &[Key]) -> String {
         };
         format!("| `{}` | {} | {} | {without} |\n", key.name, key.about, expected(key.kind))
     };
-    let head = "| key | meaning | value | without it |\n|---|---|---|---|\n";
+    let head = "| key | meaning | value | default |\n|---|---|---|---|\n";
     head.to_owned() + &keys.iter().map(row).collect::<String>()
 }
 
@@ -132,7 +132,7 @@ fn verbs(verbs: &[Verb]) -> String {
         };
         format!("| `{}` | {value} | {} | {} |\n", verb.name, verb.about, options.join("<br>"))
     };
-    let head = "| key | value | what it does | keys beside it |\n|---|---|---|---|\n";
+    let head = "| key | value | what it does | options |\n|---|---|---|---|\n";
     head.to_owned() + &verbs.iter().map(row).collect::<String>()
 }
 
@@ -156,7 +156,7 @@ fn library_table() -> String {
         let ends = Timeline::new(&playbook, 0).ends;
         let takes = span(playbook.rounds.map_or(ends, |rounds| rounds.lasts));
         let about = playbook.about.unwrap_or_default();
-        format!("| [{name}](../playbooks/{name}.yaml) | {about} | {takes} |\n")
+        format!("| `{name}` | {about} | {takes} |\n")
     };
     let head = "| playbook | what it shows | takes |\n|---|---|---|\n";
     head.to_owned() + &library().into_iter().map(row).collect::<String>()

@@ -1,4 +1,4 @@
-//! The content of a report, as it is in `report.json`. `docs/playbook-reports.md` describes the
+//! The content of a report, as it is in `report.json`. `docs/playbooks.md` describes the
 //! fields.
 
 use std::collections::BTreeMap;
@@ -178,7 +178,7 @@ impl Totals {
 
 fn headline(verdict: Option<&Verdict>) -> String {
     let Some(verdict) = verdict else {
-        return "The run was not judged: its folder has no verdict".to_owned();
+        return "The run was not judged: its directory has no verdict".to_owned();
     };
     let more = match verdict.findings.len() {
         0 | 1 => String::new(),
@@ -197,7 +197,7 @@ fn summary(lasted_ms: u64, totals: &Totals, faults: &[Fault]) -> String {
     if errors > 0 {
         let refused = whole(totals.refused);
         let unknown = whole(totals.unknown);
-        text += &format!(", {refused} refused, and {unknown} had an unknown outcome");
+        text += &format!(", {refused} rejected, and {unknown} had an unknown outcome");
     }
     text += ". ";
     let took = faults.iter().filter(|fault| fault.took_effect_ms.is_some()).count();

@@ -201,7 +201,7 @@ async fn check_all(run: &Run, clients: &mut Clients) -> Result<(), Error> {
         let why = run.cluster.trouble().await?.or_else(|| clients.first_error());
         return Err(Error::failed(
             what,
-            why.unwrap_or_else(|| "the folder clients of the report has their logs".into()),
+            why.unwrap_or_else(|| "the directory clients of the report has their logs".into()),
         ));
     }
     for member in run.cluster.members() {

@@ -54,7 +54,7 @@ pub fn report(folder: &Path) -> Result<Written, Error> {
     }
     walrus_report::write(folder).map_err(|why| match why {
         walrus_report::Error::NoRun(_) => Error::new(Kind::Usage, "cannot find the run", why)
-            .next("give the folder to which `walrusctl playbook run` has written its report"),
+            .next("give the directory to which `walrusctl playbook run` has written its report"),
         walrus_report::Error::File { .. } => Error::failed("cannot write the report", why),
     })
 }

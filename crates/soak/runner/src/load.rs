@@ -88,7 +88,7 @@ impl Clients {
     ) -> Result<Self, Error> {
         for name in ["history", "clients"] {
             let made = std::fs::create_dir_all(folder.join(name));
-            made.map_err(|why| Error::failed("cannot create the folder of the clients", why))?;
+            made.map_err(|why| Error::failed("cannot create the directory of the clients", why))?;
         }
         let bootstrap = cluster.bootstrap.join(",");
         let folder = folder.to_path_buf();

@@ -63,7 +63,11 @@ impl<'p> Wait<'p> {
         let health_was_ok = self.health_was_ok == Some(true);
         let progress = Progress { since: self.since, stalled, health_was_ok };
         run.log.write(&RunEntry::Progress { t, progress });
-        if names.is_empty() { Ok(true) } else { Err(Error::failed("clients do not go on", names)) }
+        if names.is_empty() {
+            Ok(true)
+        } else {
+            Err(Error::failed("clients do not continue", names))
+        }
     }
 
     /// The workloads that have not gone on, by their last samples.

@@ -242,7 +242,9 @@ pub(crate) fn folder(report: &Path) -> Result<PathBuf, Error> {
     let report = report.canonicalize().map_err(failed)?;
     if report.join("run.jsonl").try_exists().map_err(failed)? {
         let why = "it contains the report of another run";
-        return Err(Error::new(Kind::Usage, what, why).next("choose another folder with --report"));
+        return Err(
+            Error::new(Kind::Usage, what, why).next("choose another directory with --report")
+        );
     }
     Ok(report)
 }

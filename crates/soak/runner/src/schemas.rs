@@ -33,7 +33,7 @@ pub(crate) async fn register(admin: &Client, checked: &mut u64) -> Error {
             && let Some(done) = send(turn, "POST", path, json!({ "schema": schema })).await
         {
             if !done["id"].is_number() {
-                return Error::failed("a valid schema was refused", done);
+                return Error::failed("a valid schema was rejected", done);
             }
             known.push_back((done["id"].clone(), schema));
         }

@@ -118,8 +118,8 @@ impl State {
                 self.last.insert(workload.clone(), sample.clone());
             }
             RunEntry::Progress { t, progress } => match progress.stalled.join("; ") {
-                none if none.is_empty() => self.add_line(*t, "all clients go on".into()),
-                stalled => self.add_line(*t, format!("clients do not go on: {stalled}")),
+                none if none.is_empty() => self.add_line(*t, "all clients continue".into()),
+                stalled => self.add_line(*t, format!("clients do not continue: {stalled}")),
             },
             RunEntry::Note { t, text } => self.add_line(*t, text.clone()),
             RunEntry::Over { t, how } => self.add_line(*t, format!("the run is over: {how:?}")),

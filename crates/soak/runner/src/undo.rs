@@ -96,7 +96,10 @@ fn own_folder(folder: PathBuf) -> Result<PathBuf, Error> {
     let uid = rustix::process::getuid().as_raw();
     let failed = |why: io::Error| {
         let what = format!("cannot use {} for undo files", folder.display());
-        Error::failed(what, why).next("set XDG_STATE_HOME to a folder that only you can write to")
+        Error::failed(what, why).next(
+            "set XDG_STATE_HOME to a directory that only you can write \
+             to",
+        )
     };
     DirBuilder::new().recursive(true).mode(0o700).create(&folder).map_err(failed)?;
     let found = fs::symlink_metadata(&folder).map_err(failed)?;

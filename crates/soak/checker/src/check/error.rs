@@ -19,7 +19,7 @@ pub enum Error {
     },
     /// The temporary directory cannot be used.
     #[error(
-        "cannot sort in the temporary folder {}: {why}; set TMPDIR to use another one",
+        "cannot sort in the temporary directory {}: {why}; set TMPDIR to use another one",
         .folder.display()
     )]
     Folder { folder: PathBuf, why: io::Error },

@@ -194,7 +194,7 @@ impl Records<'_> {
         } else if let Some(any) = any {
             if piece.first(What::Refused).is_some() {
                 self.report(piece, Kind::RefusedButRead, piece.count, any, |record| {
-                    format!("{record} was refused, but is in the log")
+                    format!("{record} was rejected, but is in the log")
                 });
                 return;
             }

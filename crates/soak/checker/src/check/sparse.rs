@@ -301,7 +301,7 @@ impl<'a> Judge<'a> {
                     let who = who();
                     let Range { start, end } = over;
                     format!(
-                        "{who} was at offset {start} and went on at {end}, without {}",
+                        "{who} was at offset {start} and continued at {end}, without {}",
                         self.name(record)
                     )
                 }),
@@ -410,7 +410,8 @@ impl<'a> Judge<'a> {
         }
         tally.add(self.clients, Kind::Skipped, place, over.end - over.start, || {
             let who = self.clients.who_reads(reader);
-            let what = format!("no transaction has consumed it, and {who} went on at {}", over.end);
+            let what =
+                format!("no transaction has consumed it, and {who} continued at {}", over.end);
             (Some(t), i64::try_from(over.start).ok(), what)
         });
     }

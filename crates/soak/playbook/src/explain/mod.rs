@@ -191,7 +191,7 @@ fn expectations(expect: &Expect) -> Vec<String> {
         "the number of acknowledged records is at least",
         expect.records.map(|records| records.to_string()),
     );
-    add("all clients go on after the faults within", expect.progress.map(span));
+    add("all clients continue after the faults within", expect.progress.map(span));
     lines
 }
 

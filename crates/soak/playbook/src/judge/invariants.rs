@@ -36,7 +36,7 @@ const RULES: [Rule; 16] = [
         wanted: |does| matches!(does, Does::Produce(_)),
     },
     Rule {
-        what: "the log has only records that clients sent, unchanged, and no refused ones",
+        what: "the log has only records that clients sent, unchanged, and no rejected ones",
         broken_by: &[Kind::RefusedButRead, Kind::Foreign, Kind::AbortedRead, Kind::Circular],
         exercised: |seen| seen.read_back + seen.read + seen.delivered,
         wanted: |does| matches!(does, Does::Produce(_) | Does::Text(_)),
@@ -102,7 +102,7 @@ const RULES: [Rule; 16] = [
         wanted: |_| false,
     },
     Rule {
-        what: "what a running node has is readable, and partitions go on after a loss",
+        what: "what a running node has is readable, and partitions continue after a loss",
         broken_by: &[Kind::Unreadable, Kind::Unwritable],
         exercised: |seen| seen.witnessed,
         wanted: |_| false,

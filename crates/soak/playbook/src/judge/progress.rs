@@ -25,8 +25,8 @@ pub(super) fn judged(playbook: &Playbook, story: &Story) -> (Vec<Invariant>, Vec
         Invariant { what: what.to_owned(), outcome, exercised, broken, wanted: true }
     };
     let invariants = vec![
-        invariant("every client goes on after the faults", stalls().count()),
-        invariant("health is not OK while a client cannot go on", unnoticed().count()),
+        invariant("every client continues after the faults", stalls().count()),
+        invariant("health is not OK while a client cannot continue", unnoticed().count()),
     ];
     let finding = |code: &str, what: &str, next: &str, (t, progress): &(u64, Progress)| Finding {
         outcome: Outcome::Fail,
@@ -42,13 +42,13 @@ pub(super) fn judged(playbook: &Playbook, story: &Story) -> (Vec<Invariant>, Vec
         examples: Vec::new(),
     };
     let stalled = stalls().next().map(|first| {
-        let next = "read the errors of these clients in the folder clients, and the log of the \
-                    partition's leader";
-        finding("stalled", "clients did not go on", next, first)
+        let next = "read the errors of these clients in the directory clients, and the log of \
+                    the partition's leader";
+        finding("stalled", "clients did not continue", next, first)
     });
     let unnoticed = unnoticed().next().map(|first| {
         let next = "find the cause in the logs of the nodes; health needs a finding for it";
-        finding("false-health", "health was OK while clients did not go on", next, first)
+        finding("false-health", "health was OK while clients did not continue", next, first)
     });
     (invariants, stalled.into_iter().chain(unnoticed).collect())
 }

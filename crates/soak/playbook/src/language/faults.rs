@@ -10,7 +10,7 @@ const LIKE: Key = Key::new(
     "like",
     Kind::Topic,
     Else("the cluster's defaults"),
-    "topic whose configs the topic of the witness gets",
+    "topic whose configs the fault's test topic gets",
 );
 
 pub const FAULTS: &[Verb] = &[

@@ -12,7 +12,7 @@ pub const ROUNDS: &[Key] = &[
         "limit",
         Kind::Duration,
         Else("six times `lasts`"),
-        "without `--for`, the run goes on for at most this time in all to reach every pair",
+        "without `--for`, the longest that the run continues to cover every pair",
     ),
     Key::new("calm", Kind::Duration, Value("8s"), "load before the first event and after the last"),
     Key::new("between", Kind::Duration, Value("3s"), "load after each event"),
@@ -46,7 +46,7 @@ pub const FEATURE: &[Key] = &[
         "quiet",
         Kind::Duration,
         Else("events happen under load"),
-        "producers rest for this time before each event, and until it is over",
+        "producers pause for this time before each event, and until it is over",
     ),
     Key::new(
         "not-with",

@@ -96,7 +96,7 @@ pub const CLUSTER: &[Key] = &[
         "bucket",
         Kind::Text,
         Else("no bucket"),
-        "bucket of the local nodes: a URL, or `folder` for one that goes with the run",
+        "bucket of the local nodes: a URL, or `folder` for a temporary one",
     ),
     Key::new(
         "secured",
@@ -108,7 +108,8 @@ pub const CLUSTER: &[Key] = &[
         "schemas",
         Kind::Flag,
         Value("false"),
-        "whether schemas are registered all the time; the run breaks off if a node denies an acknowledged one",
+        "whether schemas are registered all the time; the run aborts if a node forgets an \
+         acknowledged schema",
     ),
     Key::new(
         "mirror",
@@ -145,7 +146,7 @@ pub const CLUSTER: &[Key] = &[
 /// `cluster.commands`, for each node.
 pub const COMMANDS: &[Key] = &[
     Key::new("kill", Kind::Text, Else("no `kill`"), "ends the process at once"),
-    Key::new("stop", Kind::Text, Else("no restarts"), "ends the process in order"),
+    Key::new("stop", Kind::Text, Else("no restarts"), "stops the process gracefully"),
     Key::new("start", Kind::Text, Else("no `kill` and no restarts"), "starts the process"),
     Key::new("pause", Kind::Text, Else("no `pause`"), "suspends the process (SIGSTOP)"),
     Key::new("resume", Kind::Text, Else("no `pause`"), "resumes the process (SIGCONT)"),
@@ -183,7 +184,8 @@ pub const PHASE: &[Key] = &[
         "until",
         Kind::Until,
         Else("it ends on time"),
-        "it goes on until the cluster is `healthy` again, or until all clients make `progress` too",
+        "the phase continues until the cluster is `healthy` again, or until all clients make \
+         `progress` too",
     ),
 ];
 

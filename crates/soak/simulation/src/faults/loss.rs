@@ -103,7 +103,7 @@ async fn switch_off(act: &Act<'_>, target: &Target) -> Result<Option<Dispensable
     let id = node.id;
     let off = node.cut_power();
     let attempt = async || judge(&*metadata(run).await?, id);
-    let wanted = format!("the cluster goes on without {id}");
+    let wanted = format!("the cluster continues without {id}");
     if eventually(run, Rule::Recovery, &wanted, attempt).await? == Need::OnlyReplica {
         act.skip("the node has the only replica of a segment");
         return Ok(None);

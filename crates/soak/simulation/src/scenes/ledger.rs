@@ -1,4 +1,5 @@
-//! What a witness has written, and what a `read_committed` consumer must get of it (`docs/cuts.md`).
+//! What a witness has written, and what a `read_committed` consumer must get of it
+//! (`docs/recovery.md`).
 
 use std::{
     collections::{BTreeMap, BTreeSet},

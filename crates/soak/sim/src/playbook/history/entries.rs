@@ -88,7 +88,7 @@ impl History {
     }
 
     pub(crate) fn verdict(self) -> Verdict {
-        self.checker.finish().expect("the temporary folder can be written")
+        self.checker.finish().expect("the temporary directory can be written")
     }
 }
 
