@@ -27,9 +27,10 @@ impl Section for AuditConfig {
         vec![
             Setting::new(
                 "audit.file",
-                "File for the audit log: logins, refusals and changes, one line of JSON each",
-                "Unset, there is none. Set it if you have to show who did what. It never has records, \
-                 keys or passwords.",
+                "File for the audit log: logins, rejected requests and changes, one line of JSON \
+                 each",
+                "By default there is no audit log. Set this if you must show who did what. The \
+                 log never contains records, keys or passwords.",
                 MaybePlace(file),
             ),
             Setting::new(

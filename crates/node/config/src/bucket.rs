@@ -70,9 +70,9 @@ impl Section for BucketConfig {
             ),
             Setting::new(
                 "bucket.instance-credentials",
-                "Ask the metadata service of the cloud's machine for credentials, if the \
-                 environment has none",
-                "Off, so that a node never uses the rights of its machine by accident.",
+                "Get credentials from the cloud's instance metadata service, if the environment \
+                 has none",
+                "Off, so that a node never uses the permissions of its machine by accident.",
                 Switch(instance_credentials),
             ),
             Setting::new(
@@ -83,7 +83,8 @@ impl Section for BucketConfig {
             ),
             Setting::new(
                 "bucket.upload-mib-per-second",
-                "Most MiB per second that the node uploads; 0: 1.5 times what it stores, at least 32",
+                "Maximum MiB per second that the node uploads; 0: 1.5 times what it stores, at \
+                 least 32",
                 "The default catches up after an outage, and leaves the disk to producers.",
                 whole(upload_mib_per_second, 0..=1_000_000),
             ),
@@ -108,8 +109,9 @@ fn times(
             "bucket.tail-ms",
             "How often the node uploads the newest records of its open segments, in milliseconds; \
              0: never",
-            "A loss of all nodes costs about this time. Each upload is one request for all \
-             partitions, and their records are uploaded again after the seal.",
+            "If all nodes are lost, the records of about this much time are lost. Each upload is \
+             one request for all partitions, and their records are uploaded again after the \
+             seal.",
             millis(tail_ms, 0..=DAY_MS),
         ),
         Setting::new(
@@ -136,7 +138,8 @@ fn times(
             "bucket.sample-ms",
             "How often the node checks that two objects of one of its partitions can be read, in \
              milliseconds; 0: never",
-            "It takes the oldest one, which a lifecycle rule hits first, and a random one.",
+            "The node checks a random object and the oldest object, which a lifecycle rule would \
+             delete first.",
             millis(sample_ms, 0..=DAY_MS),
         ),
     ]

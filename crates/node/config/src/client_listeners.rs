@@ -91,8 +91,8 @@ impl Section for ListenersConfig {
         vec![
             Setting::new(
                 LISTENERS,
-                "Additional ports for clients, each with its own advertised address; clients of a \
-                 listener get the addresses that all nodes have for its name",
+                "Additional ports for clients, each with its own advertised address; clients of \
+                 a listener get each node's address for that listener name",
                 "None, because one address per node is enough inside one network. Add a listener \
                  for each network that reaches the nodes by other addresses: the host of \
                  containers, clients behind a NAT.",

@@ -30,7 +30,7 @@ impl Section for CompactionConfig {
         vec![
             Setting::new(
                 "compaction.mib-per-second",
-                "Most MiB per second that the compaction of a node reads and writes",
+                "Maximum MiB per second that the compaction of a node reads and writes",
                 "The default leaves most of an SSD to producers. Lower it on slower disks; raise it \
                  if walrusctl gc status shows that partitions wait for their turn.",
                 whole(mib_per_second, 1..=1_000_000),
@@ -39,12 +39,12 @@ impl Section for CompactionConfig {
                 "compaction.memory-mib",
                 "Memory for the keys of all partitions that are being compacted, in MiB",
                 "The default holds 1.4 million keys. More keys go to scratch files in the data \
-                 folder, 24 bytes each, so any number of keys is compacted in one run.",
+                 directory, 24 bytes each, so any number of keys is compacted in one run.",
                 whole(memory_mib, 1..=Self::MEMORY_MIB_MAX),
             ),
             Setting::new(
                 "compaction.threads",
-                "Most partitions that a node compacts at once",
+                "Maximum number of partitions that a node compacts at once",
                 "The default is one for each eight cores, from 1 to 4. They share \
                  compaction.mib-per-second and compaction.memory-mib.",
                 whole(threads, 1..=Self::THREADS_MAX),

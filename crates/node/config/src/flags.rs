@@ -49,7 +49,7 @@ Environment:
   WALRUS_MAX_SEGMENT_ENTRIES, WALRUS_MONITOR_CHECK_MS, WALRUS_NODE_GATE_ADDRESS,
   WALRUS_NODE_RACK_REQUIRED, WALRUS_PEERS, WALRUS_PRUNED_KEEP_MS, WALRUS_RETENTION_BYTES,
   WALRUS_RETENTION_GENERATIONS, WALRUS_TLS_DIR; an empty variable counts as unset.
-  A flag overrides the environment variable, that the file, that the default.
+  Precedence, highest first: flag, environment variable, file, default.
 
 Exit status:
   0    clean shutdown after SIGTERM or SIGINT
@@ -60,7 +60,7 @@ Exit status:
 const CHECK_EXAMPLES: &str = "\
 Example:
   walrusd config check --config /etc/walrus.yaml --tls-dir /etc/walrus/tls
-      Give it the flags and variables of the node, before you restart that
+      Run this with the node's flags and variables before you restart the node
 
 Exit status:
   0    a node would accept these settings
@@ -119,7 +119,8 @@ pub enum Command {
         )]
         output: StorageOutput,
     },
-    /// Go on with this stopped node when most voters are lost for good (may lose records)
+    /// Recover the cluster from this stopped node after most voters are permanently lost (may lose
+    /// records)
     Recover(RecoverCommand),
     /// Write the man page to standard output
     Man,
@@ -136,8 +137,8 @@ pub enum ConfigCommand {
     },
     /// Check that a node would accept these flags, environment variables and file
     ///
-    /// It also reads the certificates and keys that they name. It touches no data directory and no
-    /// port, so it can run beside a node.
+    /// The check also reads the certificates and keys that the settings name. It uses no data
+    /// directory and no port, so you can run it while the node runs.
     #[command(after_help = CHECK_EXAMPLES)]
     Check,
     /// Describe every setting: range, default, flag, variable, when to change it
@@ -160,13 +161,13 @@ pub struct Flags {
     /// Number of this node in its cluster: Kafka's broker id [default: 1]
     #[arg(long, global = true, value_name = "ID", help_heading = "Node")]
     pub node_id: Option<String>,
-    /// Folder for the data, in a subfolder node_<id> [default: ./walrus-data]
+    /// Directory for the data, in a subdirectory node_<id> [default: ./walrus-data]
     #[arg(long, global = true, value_name = "DIR", help_heading = "Node")]
     pub data_dir: Option<String>,
     /// YAML file with settings
     #[arg(long, global = true, value_name = "FILE", help_heading = "Node")]
     pub config: Option<PathBuf>,
-    /// Check all sealed segments after the start, and heal damaged ones from other nodes
+    /// Check all sealed segments after the start, and repair damaged ones from other nodes
     #[arg(long, global = true, help_heading = "Node")]
     pub scrub: bool,
     /// Rack or availability zone of this node; replicas are placed in different ones
@@ -189,8 +190,8 @@ pub struct Flags {
     #[arg(long, global = true, value_name = "HOST:PORT", help_heading = "Clients")]
     pub client_advertise: Option<String>,
     /// Additional port for clients, with the address that they are given to connect to; repeatable.
-    /// Its clients get the addresses that all nodes have for the same NAME. With ,tls= and ,login= it
-    /// differs from the other ports: tls=off,login=scram+plain
+    /// Clients of this port get each node's address for the same NAME. Append ,tls= and ,login= to
+    /// give the port its own security: tls=off,login=scram+plain
     #[arg(
         long,
         global = true,
@@ -198,18 +199,19 @@ pub struct Flags {
         help_heading = "Clients"
     )]
     pub listener: Vec<String>,
-    /// Folder with the certificates of this node, made by `walrusctl tls init`: every port uses TLS
+    /// Directory with the certificates of this node, made by `walrusctl tls init`: every port uses
+    /// TLS
     #[arg(long, global = true, value_name = "DIR", help_heading = "Security")]
     pub tls_dir: Option<String>,
     /// Whether connections must be encrypted: off, optional or required [default: required with
     /// --tls-dir]
     #[arg(long, global = true, value_name = "WHETHER", help_heading = "Security")]
     pub tls: Option<String>,
-    /// How clients log in: a list of scram, plain and oauthbearer; add none to let them connect
-    /// without a login, too
+    /// How clients log in: a list of scram, plain and oauthbearer; add none to make the login
+    /// optional
     #[arg(long, global = true, value_name = "WAY,…", help_heading = "Security")]
     pub login: Option<String>,
-    /// Accept that other machines reach this node without TLS and login: it does not warn
+    /// Do not warn when other machines can reach this node without TLS and login
     #[arg(long, global = true, help_heading = "Security")]
     pub insecure: bool,
     /// Address for operators, Prometheus and health checks [default: 127.0.0.1]
@@ -252,10 +254,10 @@ pub struct Flags {
     /// See [`PEERS`].
     #[arg(long, global = true, help = PEERS, value_name = "HOST:PORT,…", help_heading = "Cluster")]
     pub peers: Option<String>,
-    /// A node without data waits for `walrusctl cluster bootstrap` or `walrusctl cluster join`
+    /// If the node has no data, wait for `walrusctl cluster bootstrap` or `walrusctl cluster join`
     #[arg(long, global = true, help_heading = "Cluster")]
     pub await_bootstrap: bool,
-    /// A cluster without topics serves no clients until `walrusctl cluster restore`
+    /// If the cluster has no topics, serve no clients until `walrusctl cluster restore`
     #[arg(long, global = true, help_heading = "Cluster")]
     pub await_restore: bool,
     /// Create a new cluster even if --data-dir has the data of another node that is not running

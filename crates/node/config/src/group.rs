@@ -90,7 +90,7 @@ impl GroupConfig {
             .follows("groups.consumer-heartbeat-ms");
         let session = |name, at| entry(name, Int, millis(at, SESSION_MS), "A member is removed after this time without a heartbeat")
             .follows("groups.consumer-session-ms");
-        let assignment = |name, at| entry(name, Int, millis(at, ASSIGNMENT_MS), "The least time between two new assignments");
+        let assignment = |name, at| entry(name, Int, millis(at, ASSIGNMENT_MS), "Minimum time between two new assignments");
         vec![
             assignment("consumer.assignment.interval.ms", &mut limits.consumer_assignment_ms).follows("groups.consumer-assignment-ms"),
             beat("consumer.heartbeat.interval.ms", &mut limits.consumer_heartbeat_ms),
@@ -103,7 +103,7 @@ impl GroupConfig {
             entry("share.auto.offset.reset", KafkaKind::String, parsed(&mut queues.reset, "latest, earliest, or like by_duration:PT1H"),
                 "Where the group starts in a topic that it has not read yet"),
             entry("share.delivery.count.limit", Int, whole(&mut queues.deliveries_max, 1..=100),
-                "The attempts of a record"),
+                "Maximum number of delivery attempts of a record"),
             beat("share.heartbeat.interval.ms", &mut limits.share.heartbeat_ms),
             entry("share.isolation.level", KafkaKind::String, parsed(&mut queues.isolation, "read_uncommitted or read_committed"),
                 "Whether records of open and aborted transactions are delivered"),

@@ -197,7 +197,7 @@ fn members<'a>(
         .kafka("group.initial.rebalance.delay.ms", KafkaKind::Int),
         Setting::new(
             "groups.members-max",
-            "Most members of one consumer group",
+            "Maximum number of members of one consumer group",
             "The default bounds the time and memory of a rebalance. Raise it only if a group \
              needs more consumers.",
             whole(members_max, 1..=100_000),
@@ -235,21 +235,21 @@ fn assignments([consumer_ms, share_ms, streams_ms]: [&mut u32; 3]) -> [Setting<'
     [
         Setting::new(
             "groups.consumer-assignment-ms",
-            "Least time between two new assignments of a consumer group, in milliseconds",
+            "Minimum time between two new assignments of a consumer group, in milliseconds",
             advice,
             millis(consumer_ms, ASSIGNMENT_MS),
         )
         .kafka("group.consumer.assignment.interval.ms", KafkaKind::Int),
         Setting::new(
             "groups.share-assignment-ms",
-            "Least time between two new assignments of a share group, in milliseconds",
+            "Minimum time between two new assignments of a share group, in milliseconds",
             advice,
             millis(share_ms, ASSIGNMENT_MS),
         )
         .kafka("group.share.assignment.interval.ms", KafkaKind::Int),
         Setting::new(
             "groups.streams-assignment-ms",
-            "Least time between two new assignments of a Streams group, in milliseconds",
+            "Minimum time between two new assignments of a Streams group, in milliseconds",
             advice,
             millis(streams_ms, ASSIGNMENT_MS),
         )
@@ -259,8 +259,22 @@ fn assignments([consumer_ms, share_ms, streams_ms]: [&mut u32; 3]) -> [Setting<'
 
 fn letters<'a>(prefix: &'a mut String, creates: &'a mut bool) -> [Setting<'a>; 2] {
     [
-Setting::new("groups.dead-letter-prefix", "How the names of dead letter topics must begin", "The default is Kafka's. Nodes write dead letters whatever the ACLs say.", parsed(prefix, "any text")).kafka("errors.deadletterqueue.topic.name.prefix", KafkaKind::String),
-Setting::new("groups.dead-letter-auto-create", "Whether a missing dead letter topic is created", "The default is Kafka's. Turn it on if who may configure a group may create such topics.", Switch(creates)).kafka("errors.deadletterqueue.auto.create.topics.enable", KafkaKind::Boolean), ]
+        Setting::new(
+            "groups.dead-letter-prefix",
+            "How the names of dead letter topics must begin",
+            "The default is Kafka's. Nodes write dead letters whatever the ACLs say.",
+            parsed(prefix, "any text"),
+        )
+        .kafka("errors.deadletterqueue.topic.name.prefix", KafkaKind::String),
+        Setting::new(
+            "groups.dead-letter-auto-create",
+            "Whether a missing dead letter topic is created",
+            "The default is Kafka's. Turn it on if everyone who may configure a group may also \
+             create these topics.",
+            Switch(creates),
+        )
+        .kafka("errors.deadletterqueue.auto.create.topics.enable", KafkaKind::Boolean),
+    ]
 }
 
 /// The settings of `__consumer_offsets` and of committed offsets.
@@ -314,8 +328,8 @@ fn offsets<'a>(
         .kafka("offsets.commit.timeout.ms", KafkaKind::Int),
         Setting::new(
             "groups.spent-records-max",
-            "Outdated records that a partition of __consumer_offsets may collect before its \
-             current state is written to a new segment and the old ones are deleted",
+            "Number of outdated records that a partition of __consumer_offsets may collect \
+             before its current state is written to a new segment and the old ones are deleted",
             "The default keeps the start of a group coordinator short. Raise it if these \
              rewrites load the disks.",
             whole(spent_records_max, 10..=100_000_000),

@@ -19,7 +19,7 @@ impl Section for HistoryConfig {
     fn settings(&mut self) -> Vec<Setting<'_>> {
         vec![Setting::new(
             "history.bytes-max",
-            "Most bytes on the disk for the samples of the last day; 0: record none",
+            "Maximum bytes on the disk for the samples of the last day; 0: record none",
             "walrus-tui --at and walrusctl bundle use them. Raise it if a large cluster keeps \
              less than a day.",
             whole(&mut self.bytes_max, 0..=4 << 30),

@@ -417,8 +417,8 @@ impl Section for AdminConfig {
             Setting::new(
                 "admin.hosts",
                 "Further host names by which requests on this machine may reach the admin port",
-                "Unset, localhost, IP addresses and the names in the other settings are accepted. \
-                 Pages in a browser could reach the port by any other name.",
+                "By default, localhost, IP addresses and the names in the other settings are \
+                 accepted. Pages in a browser could reach the port by any other name.",
                 ValueList { at: hosts, allowed: "a list of host names, separated by commas" },
             ),
             Setting::new(

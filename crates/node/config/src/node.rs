@@ -111,15 +111,15 @@ impl Section for NodeConfig {
                 "node.id",
                 "Number of this node in its cluster: Kafka's broker id",
                 "The default suits a cluster of one. Give every node of a larger cluster its own \
-                 number and never change it: the data folder belongs to that number.",
+                 number and never change it: the data directory belongs to that number.",
                 Id(id),
             )
             .flag("--node-id")
             .kafka("node.id", KafkaKind::Int),
             Setting::new(
                 "node.data-dir",
-                "Folder for all data of the node, in a subfolder node_<id>; created if it does \
-                 not exist",
+                "Directory for all data of the node, in a subdirectory node_<id>; created if it \
+                 does not exist",
                 "The default is relative to the working directory, for trying things out. In \
                  production name an absolute path on a local disk of its own.",
                 Place(data_dir),
@@ -131,15 +131,15 @@ impl Section for NodeConfig {
                 "node.rack",
                 "Rack or availability zone of the node; replicas of a partition are placed in \
                  different ones",
-                "Unset, all nodes count as one rack. Set it on every node if the cluster spans \
-                 several racks or zones. Clients see it as broker.rack.",
+                "By default, all nodes count as one rack. Set it on every node if the cluster \
+                 spans several racks or zones. Clients see it as broker.rack.",
                 maybe(rack, "up to 255 characters without control characters"),
             )
             .flag("--rack")
             .kafka("broker.rack", KafkaKind::String),
             Setting::new(
                 "node.rack-required",
-                "Refuse to start if node.rack is empty",
+                "Do not start if node.rack is empty",
                 "Off. Enable it if a template or a label supplies the rack, so that a missing \
                  value does not put all replicas of a partition into one zone.",
                 Switch(rack_required),
@@ -148,7 +148,7 @@ impl Section for NodeConfig {
             Setting::new(
                 "node.gate-address",
                 "An address that leads to this node's peer port, such as its Kubernetes service",
-                "When it no longer does, the stop gate lets the node stop.",
+                "When this address no longer leads to the node, the stop gate lets the node stop.",
                 maybe(gate_address, "host:peerport, like node1:6001"),
             )
             .env("WALRUS_NODE_GATE_ADDRESS"),
@@ -281,8 +281,8 @@ impl Section for ClusterConfig {
             Setting::new(
                 "cluster.join",
                 JOIN,
-                "Unset, a node without data creates a cluster of its own. Set it to add a node to \
-                 a running cluster; any node of it will do.",
+                "By default, a node without data creates a cluster of its own. Set it to add a \
+                 node to a running cluster; any node of it will do.",
                 maybe(join, allowed),
             )
             .flag("--join")
@@ -290,16 +290,16 @@ impl Section for ClusterConfig {
             Setting::new(
                 "cluster.peers",
                 PEERS,
-                "Unset, a node without data creates a cluster of its own. Set the same list on all \
-                 nodes that start a cluster together.",
+                "By default, a node without data creates a cluster of its own. Set the same list \
+                 on all nodes that start a cluster together.",
                 ValueList { at: peers, allowed: "a list of host:peerport, separated by commas" },
             )
             .flag("--peers")
             .env("WALRUS_PEERS"),
             Setting::new(
                 "cluster.await-bootstrap",
-                "A node without data waits for walrusctl cluster bootstrap or walrusctl cluster \
-                 join",
+                "If the node has no data, wait for walrusctl cluster bootstrap or walrusctl \
+                 cluster join",
                 "Off, so that a node without other settings is a working cluster of one. Enable \
                  it if an orchestrator starts nodes before it knows their addresses.",
                 Switch(await_bootstrap),
@@ -307,7 +307,7 @@ impl Section for ClusterConfig {
             .flag("--await-bootstrap"),
             Setting::new(
                 "cluster.await-restore",
-                "A cluster without topics serves no clients until walrusctl cluster restore",
+                "If the cluster has no topics, serve no clients until walrusctl cluster restore",
                 "Off. Enable it on new nodes that replace a lost cluster, so that its clients do \
                  not create its topics again before the restore.",
                 Switch(await_restore),
@@ -325,14 +325,14 @@ impl Section for ClusterConfig {
             Setting::new(
                 "cluster.id",
                 "Id of the cluster, if this node creates one; an existing cluster keeps its id",
-                "Unset, the id is random. Set it only if a test expects a certain id: nodes tell \
-                 clusters apart by their ids, so two clusters must not share one.",
+                "By default, the id is random. Set it only if a test expects a certain id: nodes \
+                 tell clusters apart by their ids, so two clusters must not share one.",
                 NewClusterId(id),
             ),
             Setting::new(
                 "cluster.replace-lost-disk",
-                "A node without data whose id the cluster knows takes the place of the old node, if \
-                 that is down and no record depends on it",
+                "Let a node with an empty disk replace the old node with the same id, if the old \
+                 node is down and no record depends on it",
                 "Off, because an empty directory may be a disk that is not mounted, and the old \
                  data cannot return afterwards. Enable it where machines are replaced together \
                  with their disks, as on Kubernetes.",

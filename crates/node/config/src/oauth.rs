@@ -102,7 +102,7 @@ impl Section for OauthConfig {
             Setting::new(
                 "oauth.ca",
                 "File with the CA certificates that the server of oauth.key-set is checked against",
-                "Unset, they are those of the operating system. Set it for a private CA.",
+                "By default, the CAs of the operating system are used. Set it for a private CA.",
                 MaybePlace(ca),
             ),
             Setting::new(

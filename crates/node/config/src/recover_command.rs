@@ -34,7 +34,7 @@ pub struct RecoverCommand {
     /// Give the ID of this node to skip the confirmation prompt
     #[arg(long, value_name = "NODE_ID")]
     pub confirm: Option<NodeId>,
-    /// Keep the survivor that wrote this file with --export; once for each
+    /// Also keep the surviving node that wrote this file with --export; repeat for each node
     #[arg(long, value_name = "FILE")]
     pub with: Vec<PathBuf>,
     /// Only write the list of this node's segments, for --with on another survivor

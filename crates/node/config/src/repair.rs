@@ -31,7 +31,8 @@ impl Section for RepairConfig {
             ),
             Setting::new(
                 "repair.mib-per-second",
-                "Most MiB per second of sealed segments that one node sends and receives as copies",
+                "Maximum MiB per second of sealed segments that one node sends and receives as \
+                 copies",
                 "The default copies 5 TiB a day and leaves most of an SSD to producers. Give all \
                  nodes the same value. While the cluster runs, Kafka's broker configs \
                  leader.replication.throttled.rate and follower.replication.throttled.rate replace \

@@ -35,13 +35,14 @@ impl Section for ScrubConfig {
             ),
             Setting::new(
                 "scrub.mib-per-second",
-                "Most MiB per second that the scrubber reads",
+                "Maximum MiB per second that the scrubber reads",
                 "The default checks 18 TiB in a week. Raise it on larger disks.",
                 whole(mib_per_second, 1..=1_000_000),
             ),
             Setting::new(
                 "scrub.at-start",
-                "Check all sealed segments after the start, and heal damaged ones from other nodes",
+                "Check all sealed segments after the start, and repair damaged ones from other \
+                 nodes",
                 "Off, because it reads the whole disk. Use it once after walrusd storage verify \
                  has found damage.",
                 Switch(at_start),

@@ -241,9 +241,9 @@ impl Section for SecurityConfig {
         let mut settings = vec![
             Setting::new(
                 "security.tls-dir",
-                "Folder with the certificates of this node: every port uses TLS",
-                "Unset, no port is encrypted. walrusctl tls init makes the folder; certificates of \
-                 another CA work under the same file names.",
+                "Directory with the certificates of this node: every port uses TLS",
+                "By default, no port is encrypted. walrusctl tls init makes the directory; \
+                 certificates of another CA work under the same file names.",
                 MaybePlace(tls_dir),
             )
             .flag("--tls-dir")
@@ -251,18 +251,24 @@ impl Section for SecurityConfig {
             Setting::new(
                 "security.tls",
                 "Whether connections must be encrypted: off, optional or required",
-                "Unset, it is required if security.tls-dir is set. With optional each port accepts \
-                 both, so that a running cluster can be secured node by node and client by client.",
+                "By default, TLS is required if security.tls-dir is set. With optional, each \
+                 port accepts connections with and without TLS, so that a running cluster can be \
+                 secured node by node and client by client.",
                 maybe(tls, "off, optional or required"),
             )
             .flag("--tls"),
             Setting::new(
                 "security.login",
-                "How clients log in: scram, plain, oauthbearer; with none in the list they need not",
-                "Unset, clients do not log in. Use scram; plain is for clients that know nothing \
-                 else, oauthbearer for tokens of an identity provider; both need TLS. Add none while \
-                 the clients of a running cluster are moved.",
-                ValueList { at: &mut login.0, allowed: "a list of scram, plain, oauthbearer and none" },
+                "How clients log in: scram, plain, oauthbearer; none in the list makes the login \
+                 optional",
+                "By default, clients do not log in. Use scram; plain is for clients without \
+                 SCRAM, and oauthbearer is for tokens of an identity provider. plain and \
+                 oauthbearer need TLS. Add none while you move the clients of a running cluster \
+                 to logins.",
+                ValueList {
+                    at: &mut login.0,
+                    allowed: "a list of scram, plain, oauthbearer and none",
+                },
             )
             .flag("--login")
             .env("WALRUS_LOGIN"),
@@ -301,7 +307,7 @@ impl Section for SecurityConfig {
         // Some clients refuse a session of less than a minute.
         let short = (1..60_000).contains(&self.login_max_ms).then(|| Conflict {
             key: "security.login-max-ms",
-            why: "must be 0 or at least 60000: some clients refuse shorter sessions".into(),
+            why: "must be 0 or at least 60000: some clients reject shorter sessions".into(),
         });
         [no_files, readable, short].into_iter().flatten().collect()
     }
@@ -319,23 +325,23 @@ fn rights<'a>(
         Setting::new(
             "security.rules",
             "Whether rules (ACLs) are applied: auto, applied, logged or off",
-            "With auto they are applied if security.login makes clients log in, and logged if only \
-             some clients or listeners have a login. With logged nothing is denied, and the log \
-             shows what would be: use it before you apply rules to a running cluster.",
+            "With auto, ACLs are applied if security.login requires a login, and logged if only \
+             some clients or listeners have a login. With logged, nothing is denied, and the log \
+             shows what would be denied. Use logged before you apply ACLs to a running cluster.",
             parsed(rules, "auto, applied, logged or off"),
         ),
         Setting::new(
             "security.super-users",
             "Users who may do everything, separated by semicolons",
-            "Unset, only certificates of administrators are above the rules. Name a user here \
-                 as User:NAME, for example for a tool that knows only passwords.",
+            "By default, only administrator certificates bypass ACLs. Name a user here as \
+             User:NAME, for example for a tool that knows only passwords.",
             SuperUsers(super_users),
         )
         .kafka("super.users", KafkaKind::String),
         Setting::new(
             "security.allow-unprotected",
             "Whether every user may use topics and groups that no rule names",
-            "Off, so that a forgotten rule opens nothing.",
+            "Off, so that a forgotten ACL does not expose a topic or group.",
             Switch(allow_unprotected),
         )
         .kafka("allow.everyone.if.no.acl.found", KafkaKind::Boolean),
@@ -349,8 +355,9 @@ fn rights<'a>(
         .kafka("connections.max.reauth.ms", KafkaKind::Long),
         Setting::new(
             "security.insecure",
-            "Accept that other machines reach this node without TLS and login",
-            "Off: the node warns about each such port. It only ends the warnings.",
+            "Do not warn when other machines can reach this node without TLS and login",
+            "Off, so the node warns about each unprotected port. This setting changes only the \
+             warnings.",
             Switch(insecure),
         )
         .flag("--insecure"),

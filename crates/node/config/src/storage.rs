@@ -151,8 +151,8 @@ impl Section for StorageConfig {
                 "storage.hot-tail-bytes",
                 "Memory for record batches that are not yet in their segment file, in bytes; when \
                  it is full, producers wait",
-                "The default serves consumers that keep up from memory, and grows on a large \
-                 machine. Raise it for longer bursts; it may be at most half of \
+                "The default lets consumers without lag read from memory, and is larger on a \
+                 large machine. Raise it for longer bursts; it may be at most half of \
                  storage.wal-ring-bytes.",
                 bytes(hot_tail_bytes, 4 * MIB..=16 * GIB),
             ),
@@ -167,9 +167,9 @@ impl Section for StorageConfig {
                 "storage.past-cache-bytes-per-s",
                 "Write rate from which segment files bypass the page cache, in bytes a second; 0: \
                  always",
-                "New pages of the cache cost CPU time, and the first consumer that lags fills it \
-                 for the others. Raise it if that first read from the disk is too slow. Keeping \
-                 files of the write-ahead log begins at this rate too.",
+                "Bypassing the page cache saves CPU time, but the first lagging consumer then \
+                 reads from the disk. Raise the rate if that read is too slow. From this rate on, \
+                 the node also keeps files of the write-ahead log.",
                 bytes(past_cache_bytes_per_s, 0..=1024 * GIB),
             ),
             Setting::new(
@@ -218,8 +218,8 @@ fn of_writing_once<'a>(direct: &'a mut bool, keep: &'a mut KeepLogFiles) -> [Set
         ),
         Setting::new(
             "storage.keep-log-files",
-            "Keep files of the write-ahead log as the home of their batches, so that these are \
-             written once",
+            "Keep batches in the files of the write-ahead log, so that each batch is written \
+             only once",
             "With auto, files that a few busy partitions fill are kept. Set never on spinning \
              disks and on volumes with few IOPS, where old records in such files are slow to \
              read; always is for tests.",
@@ -236,24 +236,24 @@ fn of_disks<'a>(
     [
         Setting::new(
             "storage.more-data-dirs",
-            "Folders on further disks, each with a write-ahead log and segments of its own",
+            "Directories on additional disks, each with its own write-ahead log and segments",
             "None. A node keeps a disk that it has used, until walrusctl disk remove. Its disks \
              share storage.hot-tail-bytes and storage.open-files-max.",
             ValueList { at: more, allowed: "paths, separated by commas" },
         ),
         Setting::new(
             "storage.wal-dir",
-            "Folder for the write-ahead logs of all disks, on a device of its own",
-            "None: each disk has its own log. With one, the other disks write each batch once. The \
-             next start moves the logs.",
+            "Directory for the write-ahead logs of all disks, on a device of its own",
+            "By default, each disk has its own write-ahead log. With a separate device, the data \
+             disks write each batch only once. The node moves the logs at its next start.",
             MaybePlace(wal),
         ),
         Setting::new(
             "storage.background-mib-per-second-min",
-            "MiB per second of each disk that repair, compaction, uploads, the scrubber and drains \
-             get together even if producers wait for them",
-            "They get more while the latency of producers allows it. Raise it if a repair is more \
-             urgent than that latency.",
+            "MiB per second of each disk that background work (repair, compaction, uploads, the \
+             scrubber, drains) gets in total, even if that delays producers",
+            "Background work gets more while the latency of producers allows it. Raise it if a \
+             repair is more urgent than that latency.",
             whole(background, 1..=1_000_000),
         ),
     ]

@@ -9,7 +9,7 @@ Examples:
   walrusd storage selftest --data-dir /var/lib/walrus
       Measure this disk for about 15 seconds
   walrusd storage inspect --data-dir /var/lib/walrus
-      Show what the folder of a stopped node has
+      Show what the directory of a stopped node has
   walrusd storage verify --data-dir /var/lib/walrus
       Read all of it, and name what is damaged
   walrusd storage dump orders/0 --from 1000 --records
@@ -21,7 +21,7 @@ inspect, verify and dump never write. They show what the next start will see.
 
 Exit status:
   0  done, and no damage was found
-  1  the folder or the disk could not be used
+  1  the directory or the disk could not be used
   2  invalid flags or configuration
   3  something is damaged";
 
@@ -36,12 +36,12 @@ Examples:
 /// The subcommands of `walrusd storage`.
 #[derive(Debug, Subcommand)]
 pub enum StorageCommand {
-    /// Measure the disk of --data-dir with the storage engine, in a temporary folder
+    /// Measure the disk of --data-dir with the storage engine, in a temporary directory
     Selftest {
-        /// The time of each of the five measurements
+        /// Duration of each of the five measurements
         #[arg(long, default_value = "2", value_parser = clap::value_parser!(u32).range(1..=600))]
         seconds: u32,
-        /// The most that each measurement writes
+        /// Maximum amount of data that each measurement writes
         #[arg(long, default_value = "16384", value_parser = clap::value_parser!(u32).range(1..))]
         mib: u32,
     },
@@ -62,12 +62,13 @@ pub enum StorageCommand {
     },
     /// Copy all batches of a .log or .pruned file, also while its node runs
     ///
-    /// Such a file has holes where its batches lie in kept files of the write-ahead log, so cp does
-    /// not get them. Every batch is checked. The copy ends before the first damaged one, and the
-    /// exit status is then 3. The newest batches of an open segment may not be in its file yet.
+    /// Some batches of a segment may be stored in the write-ahead log instead of its file, so cp
+    /// misses them. This command checks every batch. The copy ends before the first damaged batch,
+    /// and the exit status is then 3. The newest batches of an open segment may not be in its file
+    /// yet.
     #[command(after_help = EXPORT_EXAMPLES)]
     Export {
-        /// The file, at its place in the folder of its node
+        /// The segment file, at its original place in the node's data directory
         file: PathBuf,
         /// Write to this new file instead of standard output
         #[arg(long, value_name = "FILE")]

@@ -113,7 +113,7 @@ impl Section for TopicsConfig {
             .kafka("auto.create.topics.enable", KafkaKind::Boolean),
             Setting::new(
                 "topics.partitions",
-                "Partitions of a topic that is created without a number",
+                "Partitions of a topic that is created without an explicit count",
                 "The default is Kafka's and keeps all records of the topic in order. Raise it if \
                  most topics have several consumers.",
                 whole(partitions, 1..=TOPIC_PARTITIONS_MAX),
@@ -121,8 +121,8 @@ impl Section for TopicsConfig {
             .kafka("num.partitions", KafkaKind::Int),
             Setting::new(
                 "topics.replication-factor",
-                "Replicas of each partition of a topic that is created without a number; a \
-                 cluster with fewer nodes has one on each node",
+                "Replicas of each partition of a topic that is created without an explicit \
+                 count; a cluster with fewer nodes has one on each node",
                 "With three replicas a partition survives the loss of one node and stays \
                  writable. Lower it only for data that you can lose.",
                 whole(replication_factor, 1..=9),
@@ -196,7 +196,7 @@ fn retention<'a>(
         .kafka("log.retention.ms", KafkaKind::Long),
         Setting::new(
             "topics.retention-bytes",
-            "Most bytes that a partition keeps; the oldest segments are deleted first; -1: no \
+            "Maximum bytes that a partition keeps; the oldest segments are deleted first; -1: no \
              limit",
             "The default is Kafka's. Set it if the disk may fill before topics.retention-ms \
              deletes records.",
@@ -206,8 +206,8 @@ fn retention<'a>(
         .kafka("log.retention.bytes", KafkaKind::Long),
         Setting::new(
             "topics.retention-generations",
-            "Most sealed segments that a partition keeps; the oldest are deleted first; -1: \
-             no limit",
+            "Maximum number of sealed segments that a partition keeps; the oldest are deleted \
+             first; -1: no limit",
             "No limit, because time and size are the usual ones. Set it to bound the number \
              of files per partition.",
             whole(retention_generations, 0..=1_000_000_000).or_unlimited(),
@@ -249,7 +249,7 @@ impl Section for SegmentsConfig {
         vec![
             Setting::new(
                 "segments.entries-max",
-                "Offsets after which a segment is sealed and the next one opened",
+                "Number of offsets after which a segment is sealed and the next one opened",
                 "The default bounds the index of a segment. Lower it to let retention delete in \
                  smaller steps.",
                 whole(entries_max, 1..=i32::MAX.unsigned_abs()),

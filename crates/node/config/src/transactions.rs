@@ -61,8 +61,8 @@ impl Section for TransactionsConfig {
             .kafka("transactional.id.expiration.ms", KafkaKind::Int),
             Setting::new(
                 "transactions.spent-records-max",
-                "Outdated records that a partition of __transaction_state may collect before its \
-                 state is rewritten",
+                "Number of outdated records that a partition of __transaction_state may collect \
+                 before its state is rewritten",
                 "The default keeps a failover of a coordinator short. Lower values rewrite the \
                  state more often.",
                 whole(spent_records_max, 1..=100_000_000),

@@ -29,7 +29,7 @@ const DECLARED: [Declared; 10] = [
     },
     Declared {
         config: "min.cleanable.dirty.ratio",
-        about: "Share of a partition's sealed bytes that were never compacted at which it is due",
+        about: "A partition is compacted when this share of its sealed bytes was never compacted",
         advice: "The default is Kafka's. Lower values save space and cost more writes.",
     },
     Declared {
@@ -67,8 +67,8 @@ const DECLARED: [Declared; 10] = [
     },
     Declared {
         config: "local.retention.bytes",
-        about: "Most bytes of a tiered partition that stay on the nodes; -2: as many as the topic \
-                keeps; -1: no limit",
+        about: "Maximum bytes of a tiered partition that stay on the nodes; -2: as many as the \
+                topic keeps; -1: no limit",
         advice: "The default is Kafka's. Set it to bound what tiered topics take of the disks.",
     },
 ];

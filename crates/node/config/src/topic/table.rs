@@ -117,8 +117,9 @@ const fn number(field: fn(&mut TopicConfig) -> &mut i64) -> Role {
 }
 
 const fn validation(name: &'static str, field: WordField) -> Entry {
-    let doc = "Checks records against the schema registry. warn: counts invalid ones by client. id: refuses \
-               those without a schema of the topic's subject. payload: also those that do not fit it.";
+    let doc = "Checks records against the schema registry. warn: counts invalid records by \
+               client. id: rejects records without a schema of the topic's subject. payload: also \
+               rejects records that do not fit their schema.";
     Entry::new(name, KafkaKind::String, Word(LEVELS), Role::Works(Field::Word(LEVELS, field)), doc)
         .of_some_versions()
 }
@@ -281,8 +282,8 @@ pub const ENTRIES: &[Entry] = &[
         KafkaKind::Long,
         Numbers(&[from(-2)]),
         number(|c| &mut c.local_retention_bytes),
-        "With remote.storage.enable: most bytes of a partition that stay on the nodes. The open and \
-         the newest sealed segment always stay. -2: retention.bytes. -1: no limit.",
+        "With remote.storage.enable: maximum bytes of a partition that stay on the nodes. The \
+         open and the newest sealed segment always stay. -2: retention.bytes. -1: no limit.",
     )
     .broker("log.local.retention.bytes")
     .setting("topics.local-retention-bytes"),
@@ -461,8 +462,8 @@ pub const ENTRIES: &[Entry] = &[
         KafkaKind::Long,
         Numbers(&[from(-1)]),
         number(|c| &mut c.retention_bytes),
-        "Most bytes that a partition keeps; the oldest segments are deleted first. -1: no limit. \
-         Has no effect without delete in cleanup.policy.",
+        "Maximum bytes that a partition keeps; the oldest segments are deleted first. -1: no \
+         limit. Has no effect without delete in cleanup.policy.",
     )
     .broker("log.retention.bytes")
     .setting("topics.retention-bytes"),
@@ -546,8 +547,8 @@ pub const ENTRIES: &[Entry] = &[
         KafkaKind::Long,
         Numbers(&[from(-1)]),
         number(|c| &mut c.retention_generations),
-        "Most sealed segments that a partition keeps; the oldest are deleted first. -1: no limit. \
-         Has no effect without delete in cleanup.policy.",
+        "Maximum number of sealed segments that a partition keeps; the oldest are deleted first. \
+         -1: no limit. Has no effect without delete in cleanup.policy.",
     )
     .setting("topics.retention-generations"),
     Entry::new(
@@ -563,7 +564,7 @@ pub const ENTRIES: &[Entry] = &[
         KafkaKind::Long,
         Numbers(&[from(1)]),
         number(|c| &mut c.segment_entries),
-        "Offsets after which a segment is sealed and the next one opened.",
+        "Number of offsets after which a segment is sealed and the next one opened.",
     )
     .setting("segments.entries-max"),
     validation("walrus.value.schema.validation", |c| &mut c.value_validation.level),
