@@ -29,7 +29,7 @@ fn check_log_file(config: &Config) -> Result<()> {
     let has_directory = fs::absolute(path)?.parent().is_some_and(fs::is_dir);
     ensure!(
         has_directory && !fs::is_dir(path),
-        "log.file is {path:?}, which is no file in an existing directory\n  next: create the \
+        "log.file is {path:?}, which is not a file in an existing directory\n  next: create the \
          directory, or correct log.file"
     );
     Ok(())

@@ -24,9 +24,9 @@ pub enum FoundingError {
     Beside { dir: PathBuf, found: NodeId, cluster: ClusterId, given: NodeId },
     /// `--data-dir` names the directory of a single node.
     #[error(
-        "--data-dir names {dir:?}, which is the folder of {found} itself: this node would create \
-         a new, empty cluster inside it\n  next: give the folder above it; or, to create a second \
-         cluster, --new-cluster"
+        "--data-dir names {dir:?}, which is the directory of {found} itself: this node would \
+         create a new, empty cluster inside it\n  next: give its parent directory; or, to create a \
+         second cluster, --new-cluster"
     )]
     Inside { dir: PathBuf, found: NodeId },
     /// A data directory cannot be read.
@@ -125,6 +125,6 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         drop(bound(root.path(), 1));
         let why = refusal(&root.path().join("node_1"), 1);
-        assert!(why.contains("the folder of n1 itself"), "{why}");
+        assert!(why.contains("the directory of n1 itself"), "{why}");
     }
 }

@@ -38,7 +38,7 @@ use walrus_types::{ClusterId, TopicId};
 pub enum LoggingError {
     #[error(
         "cannot open the log file {path:?}: {error}\n  \
-         next: set --log-file to a path in an existing, writable folder, or omit it"
+         next: set --log-file to a path in an existing, writable directory, or omit it"
     )]
     File { path: PathBuf, error: io::Error },
     /// `Config::load` checks the filter before.

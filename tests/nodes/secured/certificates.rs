@@ -97,7 +97,7 @@ fn a_revocation_list_and_a_removed_ca_end_open_connections() -> Result<()> {
         $ca -revoke a.pem; $ca -gencrl -crldays 1 -out ca.crl",
     )?;
     ensure!(clients.each_mut().map(is_served) == [false, true]);
-    ensure!(renew("echo half >ca.crl")?.contains("no revocation list"));
+    ensure!(renew("echo half >ca.crl")?.contains("not a revocation list"));
     renew("rm ca.crl; cp own ca.pem")?;
     ensure!(!is_served(&mut clients[1]));
     Ok(())

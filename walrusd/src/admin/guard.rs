@@ -135,7 +135,7 @@ impl Guard {
         let needed = needed(request.method(), route, *open_metrics);
         if *tls == Some(Tls::Required) && !caller.is_encrypted && !is_probe(route) {
             return Err(ApiError::new(Code::NotLoggedIn, "this port uses TLS")
-                .hint("walrusctl --tls-dir DIR, or https:// with the ca.pem of that folder"));
+                .hint("walrusctl --tls-dir DIR, or https:// with the ca.pem of that directory"));
         }
         let Some(role) = needed else { return Ok(()) };
         self.policy.check_host(caller, request.headers())?;
@@ -174,7 +174,7 @@ impl Guard {
                 return;
             }
             if matches!(refused.code, Code::NotLoggedIn | Code::NoRight) {
-                tracing::warn!(%address, what, why, count, "a request to the admin port was refused");
+                tracing::warn!(%address, what, why, count, "the admin port rejected a request");
             }
         }
         let event = Event {

@@ -80,7 +80,7 @@ pub(super) fn run(file: &Path, to: Option<&Path>, out: &mut Out<'_>) -> Result<V
     drop(writeln!(
         process::stderr(),
         "DAMAGED: only the first {} bytes of {} were exported: {why}\n  next: export it from its \
-         place in the node's folder, beside its .extents file, or export that of another replica",
+         place in the node's directory, beside its .extents file, or export another replica",
         exported.bytes,
         printable(&name)
     ));

@@ -54,7 +54,8 @@ impl Folder {
             return Ok(Self { dir, identity, disk, settings, lock });
         }
         bail!(
-            "{} has no data of {}\n  next: name the folder with --data-dir, and the node with --node-id",
+            "{} has no data of {}\n  next: name the directory with --data-dir, and the node with \
+             --node-id",
             root.display(),
             config.node.id
         )
@@ -63,7 +64,7 @@ impl Folder {
     /// Keeps other tools out as well, before something is written.
     pub(super) fn lock_alone(&self) -> Result<()> {
         let alone = |lock: &File| lock.try_lock(Lock::Exclusive);
-        self.lock.as_ref().map_or(Ok(()), alone).context("another command reads this folder")
+        self.lock.as_ref().map_or(Ok(()), alone).context("another command reads this directory")
     }
 
     /// The directories of segments and log of each disk, the first one first, or why a disk is missing.

@@ -20,7 +20,7 @@ use super::{
 };
 
 const REPLACE: &str = "replace this node as after a lost disk: docs/operate.md";
-const SCRUB: &str = "start the node with walrusd --scrub: it heals this from another replica";
+const SCRUB: &str = "start the node with walrusd --scrub: it repairs this from another replica";
 const NO_REPLICA: &str = "no other node has a replica: restore the file from a backup, or skip \
                           these offsets with walrusctl group reset";
 
@@ -343,7 +343,7 @@ impl fmt::Display for Report {
             writeln!(f, "{}: {what}\n  next: {next}", if *damage { "DAMAGED" } else { "note" })?;
         }
         f.write_str(match (self.verdict(), self.verified) {
-            (Verdict::Damaged, _) => "The folder is damaged.",
+            (Verdict::Damaged, _) => "The directory is damaged.",
             (Verdict::Intact, true) => "Every batch is intact.",
             (Verdict::Intact, false) => "To check every batch: walrusd storage verify",
         })

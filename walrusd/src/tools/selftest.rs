@@ -100,7 +100,7 @@ pub(super) fn run(config: &Config, time: Duration, bytes_max: u64) -> Result<Rep
     };
     let failed = || {
         format!(
-            "cannot measure {}\n  next: set --data-dir to a folder that this user can write to",
+            "cannot measure {}\n  next: set --data-dir to a directory that this user can write to",
             folder.display()
         )
     };

@@ -75,8 +75,8 @@ fn locked(files: &Files, contents: &Contents, what: &str, convert: &str) -> TlsE
         _ if !contents.given_passwords.is_empty() => (
             format!("is {what} that the password in the properties does not open"),
             format!(
-                "correct ssl.key.password or ssl.keystore.password; if it is right, convert the \
-                 file: {convert}"
+                "correct ssl.key.password or ssl.keystore.password; if the password is correct, \
+                 convert the file: {convert}"
             ),
         ),
         None => {
@@ -84,7 +84,9 @@ fn locked(files: &Files, contents: &Contents, what: &str, convert: &str) -> TlsE
         }
         Some(_) => (
             format!("is {what} that the password in {at} does not open"),
-            format!("correct the password; if it is right, convert the file: {convert}"),
+            format!(
+                "correct the password; if the password is correct, convert the file: {convert}"
+            ),
         ),
     };
     TlsError::unusable(&files.key, why, next)

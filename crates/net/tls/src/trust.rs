@@ -43,7 +43,7 @@ impl Trust {
         let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider());
         let lists = contents.revocations.as_deref().map_or(Some(Vec::new()), lists_in);
         let lists = lists.ok_or_else(|| {
-            let why = "is no revocation list in PEM or DER form";
+            let why = "is not a revocation list in PEM or DER form";
             TlsError::unusable(&files.revocations(), why, "copy it again, or remove it")
         })?;
         Ok(Self {

@@ -94,7 +94,7 @@ fn of_alert(alert: Alert) -> Explanation {
             "allow TLS 1.3, or TLS 1.2 with ECDHE and GCM",
         ),
         Alert::BadCertificate | Alert::UnsupportedCertificate | Alert::CertificateUnknown => (
-            "the other side refuses this side's certificate",
+            "the other side rejects this side's certificate",
             "see its log; check the certificate's CA, names and uses",
         ),
         _ => ("the other side has ended the TLS connection", "see its log"),

@@ -117,6 +117,6 @@ fn choose(sources: &Sources, choice: bootstrap::BootstrapChoice) -> Answer<FormA
     let error =
         ApiError::new(Code::Starting, format!("the node does not wait for this command: {reason}"));
     Err(error
-        .hint("only a node that was started with --await-bootstrap does; see GET /v1/self")
+        .hint("only a node that was started with --await-bootstrap waits for it; see GET /v1/self")
         .into())
 }

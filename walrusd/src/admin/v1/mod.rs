@@ -296,7 +296,8 @@ routes! {
     }
     // With a wrong clock it deletes records.
     POST "/v1/gc/resume" Admin gc::resume {
-        "Resumes retention.ms on this node after its clock jumped ahead: confirms that the clock is right"
+        "Resumes retention.ms on this node after its clock jumped ahead: confirms that the clock \
+         is correct"
         .takes::<api::gc::ResumeRequest>()
         .returns::<api::gc::Resumed>()
     }

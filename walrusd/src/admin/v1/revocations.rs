@@ -36,7 +36,7 @@ pub(super) async fn alter(
     let serial = walrus_tls::serial_number(&serial).ok_or_else(|| {
         ApiError::new(
             Code::BadRequest,
-            format!("{serial:?} is no serial number in hexadecimal digits"),
+            format!("{serial:?} is not a serial number in hexadecimal digits"),
         )
         .hint("walrusctl tls show FILE prints that of a certificate")
     })?;
