@@ -83,7 +83,7 @@ Examples:
   walrusctl cluster health
       Check every node; exit status 7 if the cluster is not healthy
   walrusctl --endpoint node1:7071 --endpoint node2:7071 cluster status
-      Any node can answer; the second endpoint is used when the first does not
+      Any node can respond; the second endpoint is used if the first does not respond
   walrusctl rollover --all --rate 20/s --yes --wait
       Seal the open segment of every partition and open new ones, 20 per second
   walrusctl node drain 2 --yes --wait && sudo systemctl restart walrusd
@@ -120,7 +120,7 @@ Environment:
   WALRUS_CONTEXT    the context, if WALRUS_ENDPOINTS is not set either
   WALRUS_TLS_DIR    as --tls-dir
   WALRUS_TOKEN      a token of walrusctl token create, to log in with
-  XDG_CONFIG_HOME   folder of walrus/config.toml, which has the contexts [default: ~/.config]
+  XDG_CONFIG_HOME   directory of walrus/config.toml, which has the contexts [default: ~/.config]
 
 Exit status:
   0    done, or nothing to do
@@ -128,19 +128,20 @@ Exit status:
   2    wrong usage, or no terminal to answer a question: give --yes or --confirm
   3    no such node, topic, partition or group
   4    not allowed
-  5    no node answered in time
+  5    no node responded in time
   6    refused; the error names the reason
   7    the cluster is not healthy, or stopping the nodes is not safe
-  8    not finished in time; the operation goes on in the cluster
-  9    not proven: a playbook did not show what it was to show, or a check saw only a part
+  8    not finished in time; the operation continues in the cluster
+  9    not proven: a playbook could not test what it requires, or a check was incomplete
   10   diff, link verify: the cluster differs from the files, or from the source
-  130  interrupted (SIGINT); operations go on in the cluster
+  130  interrupted (SIGINT); operations continue in the cluster
   141  standard output was closed";
 
 /// Operate a Walrus cluster
 ///
-/// Results go to standard output, everything else to standard error. Every command that changes
-/// the cluster takes --dry-run and --reason. Most show their plan and ask, unless --yes is given.
+/// Results go to standard output, everything else to standard error. Every command that changes the
+/// cluster takes --dry-run and --reason. Most of these commands show their plan and ask for
+/// confirmation, unless you give --yes.
 #[derive(Debug, Parser)]
 #[command(name = "walrusctl", version, after_help = EXAMPLES, max_term_width = 100)]
 pub struct Args {
@@ -159,7 +160,8 @@ pub struct Args {
     /// File with the contexts [default: walrus/config.toml in $XDG_CONFIG_HOME or ~/.config]
     #[arg(long, global = true, value_name = "FILE", value_parser = contexts_file, help_heading = GLOBAL)]
     pub config: Option<PathBuf>,
-    /// Folder of walrusctl tls init: connect with TLS, as its administrator [env: WALRUS_TLS_DIR]
+    /// Connect with TLS as the administrator, using this directory from walrusctl tls init [env:
+    /// WALRUS_TLS_DIR]
     #[arg(long, global = true, value_name = "DIR", help_heading = GLOBAL)]
     pub tls_dir: Option<PathBuf>,
     /// Output format; json is the interface for scripts
@@ -223,8 +225,8 @@ pub enum Command {
     },
     /// Write records to a topic, one for each line
     ///
-    /// Lines are written byte for byte, without their ends (LF or CRLF). The write quorum has each
-    /// record on disk when the command ends with status 0.
+    /// Lines are written byte for byte, without their line endings (LF or CRLF). Exit status 0
+    /// means that every record is committed and on disk.
     #[command(after_help = "\
 Examples:
   echo hello | walrusctl produce greetings
@@ -234,7 +236,7 @@ Examples:
     Produce(Produce),
     /// Show the records of a topic
     ///
-    /// Ends at the records that the topic has when the command starts, unless --follow is given.
+    /// Without --follow, the command stops after the last record that existed when it started.
     #[command(after_help = "\
 Examples:
   walrusctl consume greetings
@@ -247,7 +249,8 @@ Examples:
   walrusctl consume orders --group import --format json >> orders.json
       What this group has not read yet; the next run continues from there")]
     Consume(Consume),
-    /// Say what is wrong now, or why a group lags, a client fails, or a topic or node is in trouble
+    /// Explain what is wrong now, or why a group lags, a client fails, or a topic or node is in
+    /// trouble
     ///
     /// Prints the cause in one sentence, what was measured, and the next step. If it finds no cause,
     /// it lists what it has ruled out. The exit status is 0 whatever the cause is.
@@ -259,10 +262,10 @@ Examples:
   walrusctl why orders/2
   walrusctl why node 3")]
     Why(Why),
-    /// Take back a change of a config, a setting, an ACL or a quota
+    /// Undo a change of a config, a setting, an ACL or a quota
     ///
-    /// Shows the plan that sets the old value again, and asks. It brings no records back. An undo is
-    /// a change too, so a second one without ENTRY takes the first one back.
+    /// Shows the plan that restores the old value, and asks for confirmation. Deleted records do
+    /// not come back. An undo is itself a change, so a second undo without ENTRY reverts the first.
     #[command(after_help = "\
 Examples:
   walrusctl undo --dry-run
@@ -278,7 +281,7 @@ Examples:
     /// Pack history, journal, settings, logs and metrics of all nodes into one file
     ///
     /// The file is a .tar.gz without records and secrets. It has the names of topics, groups, users
-    /// and hosts. What could not be collected is listed in its missing.txt.
+    /// and hosts. Its missing.txt lists anything that could not be collected.
     #[command(after_help = "\
 Examples:
   walrusctl bundle incident.tar.gz
@@ -304,7 +307,7 @@ Examples:
     },
     /// Write settings, topics, group configs, users, ACLs and quotas as YAML, without secrets
     ///
-    /// What has no place in the file is listed on standard error.
+    /// Standard error lists anything that the file cannot express.
     #[command(after_help = "\
 Examples:
   walrusctl export > cluster.yaml
@@ -316,7 +319,7 @@ Examples:
 Example:
   walrusctl diff -f cluster.yaml")]
     Diff(Files),
-    /// Make the cluster as files describe it
+    /// Change the cluster to match YAML files
     ///
     /// Shows one plan, with its effects on records and clients. It is safe to repeat.
     #[command(after_help = "\
@@ -334,27 +337,27 @@ Examples:
   walrusctl impact 2 --wait
   walrusctl impact --rack zone-a")]
     Impact(Impact),
-    /// The same as cluster health
+    /// Same as cluster health
     #[command(after_help = "\
 Example:
   walrusctl health --wait")]
     Health(Health),
-    /// The same as cluster status
+    /// Same as cluster status
     #[command(after_help = "\
 Example:
   walrusctl status")]
     Status,
-    /// The same as cluster bootstrap
+    /// Same as cluster bootstrap
     #[command(after_help = "\
 Example:
   walrusctl --endpoint node1:7071 bootstrap --yes --wait")]
     Bootstrap(Found),
-    /// The same as cluster join
+    /// Same as cluster join
     #[command(after_help = "\
 Example:
   walrusctl --endpoint node2:7071 join node1:6001 --yes --wait")]
     Join(Join),
-    /// The same as node remove
+    /// Same as node remove
     #[command(after_help = "\
 Example:
   walrusctl remove 1 --confirm=1 --wait")]
@@ -371,7 +374,7 @@ Example:
     },
     /// Seal the open segments of partitions and open new ones
     ///
-    /// Producers wait for a moment at most. No written data moves.
+    /// Producers may pause briefly. Existing records are not moved.
     #[command(after_help = "\
 Examples:
   walrusctl rollover orders/3 orders/4 --wait
@@ -409,7 +412,7 @@ Examples:
         #[command(subcommand)]
         verb: User,
     },
-    /// Allow and deny users the use of topics, groups and the cluster
+    /// Manage ACLs: allow or deny access to topics, groups and the cluster
     Acl {
         #[command(subcommand)]
         verb: Acl,
@@ -434,7 +437,7 @@ Examples:
         #[command(subcommand)]
         verb: Schema,
     },
-    /// Move in from Kafka with the same offsets, move back, or keep a second site
+    /// Mirror topics with their offsets: migrate from or to Kafka, or keep a second site
     Link {
         #[command(subcommand)]
         verb: Link,
@@ -492,8 +495,8 @@ Examples:
     /// Enter commands of the text protocol: REGISTER, PUT, GET, STATE, METRICS
     ///
     /// At a terminal this is a prompt with history and completion. From a pipe each line is a
-    /// command with one answer: OK, OK and a payload, EMPTY, or ERR and the reason. The payload of
-    /// a PUT is the rest of its line, byte for byte. The exit status is 1 if a command failed.
+    /// command with one response: OK, OK and a payload, EMPTY, or ERR and the reason. The payload
+    /// of a PUT is the rest of its line, byte for byte. The exit status is 1 if a command failed.
     #[command(after_help = "\
 Examples:
   walrusctl shell
@@ -502,10 +505,11 @@ Examples:
   printf 'REGISTER jobs\\nPUT jobs first\\n' | walrusctl shell
   echo 'STATE jobs' | walrusctl shell -o json | jq .payload")]
     Shell(Shell),
-    /// Write a script that makes a shell complete commands, flags and the names of the cluster
+    /// Write a shell completion script for commands, flags and names in the cluster
     ///
-    /// It knows settings and topic configs. The names of objects come from the cluster that the
-    /// command line selects. If it does not respond within half a second, they are left out.
+    /// The script also completes settings and topic configs. It gets names, such as topics, from
+    /// the cluster that the command line selects. Those names are left out if the cluster does not
+    /// respond within half a second.
     #[command(after_help = "\
 Examples:
   source <(walrusctl completions bash)        # in ~/.bashrc
@@ -519,13 +523,13 @@ Examples:
     /// The scripts of `completions` call this at each Tab.
     #[command(name = "__complete", hide = true)]
     Complete(Complete),
-    /// Write the man page to standard output, or the pages of all commands to a folder
+    /// Write the man page to standard output, or the pages of all commands to a directory
     #[command(after_help = "\
 Examples:
   walrusctl man | man -l -
   walrusctl man --dir /usr/local/share/man/man1")]
     Man {
-        /// Folder for one page of each command
+        /// Directory to write one page per command to
         #[arg(long, value_name = "DIR")]
         dir: Option<PathBuf>,
     },

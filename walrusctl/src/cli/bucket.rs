@@ -22,27 +22,27 @@ Examples:
   walrusctl bucket add s3://backups/walrus
   walrusctl bucket add file:///mnt/backup --yes")]
     Add {
-        /// s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX, or file:///FOLDER that
+        /// s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX, or file:///DIR that
         /// all nodes share
         url: String,
         /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
     },
-    /// Show what the bucket has, and what a loss of all nodes would cost now
+    /// Show what the bucket contains, and what would be lost if all nodes were lost now
     #[command(after_help = "\
 Examples:
   walrusctl bucket status
   walrusctl bucket status -o json | jq .exposed")]
     #[command(visible_aliases = ["get", "describe"])]
     Status,
-    /// Try what the store does, from every node, read its lifecycle rules, and show the rights that it needs
+    /// Test the bucket from every node, read its lifecycle rules, and show the required permissions
     #[command(after_help = "\
 Examples:
   walrusctl bucket check
   walrusctl bucket check s3://backups/walrus")]
     Check {
-        /// Another bucket than that of the cluster
+        /// Bucket to check instead of the cluster's bucket
         url: Option<String>,
     },
     /// Plan a restore, and compare a sample of segments with their digests
@@ -65,13 +65,14 @@ Examples:
 Example:
   walrusctl bucket drill s3://backups/walrus")]
     Drill {
-        /// The URL that walrusctl bucket add got, or that of a copy of the bucket
+        /// URL of the bucket, as given to walrusctl bucket add, or URL of a copy of the bucket
         url: String,
         /// The id of the cluster to restore, if the bucket has several
         #[arg(long, value_name = "ID", allow_hyphen_values = true)]
         cluster: Option<String>,
     },
-    /// Move to another bucket; what only the old one has is copied, and nothing is deleted there
+    /// Move to another bucket; data that only the old bucket has is copied, and nothing in the old
+    /// bucket is deleted
     #[command(after_help = "\
 Examples:
   walrusctl bucket replace s3://new-backups/walrus --dry-run
@@ -79,26 +80,27 @@ Examples:
     Replace {
         /// The new bucket, as for walrusctl bucket add
         url: String,
-        /// Delete the records that only the old bucket has from their topics, instead of copying them
+        /// Do not copy records that exist only in the old bucket; delete them from their topics
         #[arg(long)]
         discard: bool,
         /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
     },
-    /// Stop using the bucket; nothing is deleted there
+    /// Stop using the bucket; nothing in the bucket is deleted
     #[command(after_help = "\
 Example:
   walrusctl bucket remove --dry-run")]
     Remove {
-        /// Delete the records that only the bucket has from their topics
+        /// Delete from their topics the records that exist only in the bucket
         #[arg(long)]
         discard: bool,
         /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
     },
-    /// Let consumers go past segments that are lost in the bucket, by deleting all records up to them
+    /// Delete all records up to segments that are lost in the bucket, so that consumers can
+    /// continue
     #[command(after_help = "\
 Example:
   walrusctl bucket skip orders/0 --dry-run")]
@@ -110,7 +112,7 @@ Example:
         #[command(flatten)]
         consent: Consent,
     },
-    /// Delete the records of a deleted topic from the bucket now; no undelete is possible then
+    /// Delete the records of a deleted topic from the bucket now; this makes undelete impossible
     #[command(after_help = "\
 Example:
   walrusctl bucket purge orders")]
@@ -127,7 +129,7 @@ Example:
 /// `walrusctl cluster restore`.
 #[derive(Debug, clap::Args)]
 pub struct Restore {
-    /// The URL that walrusctl bucket add got, or that of a copy of the bucket
+    /// URL of the bucket, as given to walrusctl bucket add, or URL of a copy of the bucket
     pub url: String,
     /// The id of the cluster to restore, if the bucket has several
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
@@ -135,13 +137,14 @@ pub struct Restore {
     /// Download all segments first, and end each partition before its first damaged one
     #[arg(long)]
     pub verify: bool,
-    /// Restore although the cluster wrote to the bucket in the last five minutes
+    /// Restore even if the old cluster wrote to the bucket in the last five minutes
     #[arg(long)]
     pub take_over: bool,
-    /// Only serve the sealed segments, beside the running cluster; without --at, also its later ones
+    /// Serve the sealed segments read-only while the original cluster runs; without --at, also
+    /// serve its later uploads
     #[arg(long, conflicts_with_all = ["take_over", "hold_retention"])]
     pub read_only: bool,
-    /// How long retention deletes nothing after the restore
+    /// How long to pause retention after the restore
     #[arg(long, value_name = "DURATION", default_value = "24h", value_parser = duration)]
     pub hold_retention: Duration,
     /// Time and confirmation.

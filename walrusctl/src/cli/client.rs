@@ -23,7 +23,7 @@ Examples:
         #[arg(long, value_name = "N", default_value_t = 10_000)]
         limit: usize,
     },
-    /// Show a client: its trouble, its topics, its figures and its own metrics
+    /// Show a client: its problems, topics, statistics and the metrics that it reports
     #[command(
         visible_alias = "describe",
         after_help = "\
@@ -35,17 +35,17 @@ Example:
         #[arg(value_name = "CLIENT")]
         name: String,
     },
-    /// List the errors that clients have got, the latest first
+    /// List the errors that clients received, the latest first
     ///
-    /// Each node counts them since its start, also those of logins, TLS handshakes and the schema
-    /// registry. walrusctl why NAME adds the remedy, and the change that caused an error.
+    /// Each node counts errors since it started, including errors of logins, TLS handshakes and the
+    /// schema registry. walrusctl why NAME also shows the fix, and the change that caused an error.
     #[command(after_help = "\
 Examples:
   walrusctl client rejections
   walrusctl client rejections uploader
   walrusctl client rejections --all -o json | jq -r '.items[] | [.reason, .count] | @tsv'")]
     Rejections {
-        /// Only those of this client id, user, address, topic, group or transactional id
+        /// Only errors of this client id, user, address, topic, group or transactional id
         #[arg(value_name = "NAME")]
         name: Option<String>,
         /// Include routine errors, such as those of a rebalance

@@ -14,45 +14,46 @@ use super::{
 /// `walrusctl cluster`.
 #[derive(Debug, Subcommand)]
 pub enum Cluster {
-    /// Start a new cluster on a node that waits (walrusd --await-bootstrap)
+    /// Start a new cluster on a waiting node (walrusd --await-bootstrap)
     ///
-    /// The node is the one at the first endpoint. A node that is already in a cluster is not
-    /// changed.
+    /// The command acts on the node at the first endpoint. A node that is already in a cluster is
+    /// not changed.
     #[command(after_help = "\
 Example:
   walrusctl --endpoint node1:7071 cluster bootstrap --yes --wait")]
     Bootstrap(Found),
-    /// Join a node that waits (walrusd --await-bootstrap) to a cluster
+    /// Join a waiting node (walrusd --await-bootstrap) to a cluster
     ///
-    /// The node that joins is the one at the first endpoint.
+    /// The node at the first endpoint joins.
     #[command(after_help = "\
 Example:
   walrusctl --endpoint node2:7071 cluster join node1:6001 --yes --wait")]
     Join(Join),
-    /// The same as node remove
+    /// Same as node remove
     #[command(after_help = "\
 Example:
   walrusctl cluster remove 1 --confirm=1 --wait")]
     Remove(Remove),
-    /// Remove the nodes whose IDs are N or more, as before a StatefulSet shrinks to N pods
+    /// Remove the nodes with IDs of N or higher, for example before a StatefulSet shrinks to N pods
     ///
-    /// Does nothing if there are none. Otherwise --remove has to name them all. Their removals are
-    /// judged together, and carried out one after the other. It is safe to repeat.
+    /// --remove must name all of these nodes. The removals are checked together and then run one at
+    /// a time. The command does nothing if there are no such nodes, so it is safe to repeat.
     #[command(after_help = "\
 Examples:
   walrusctl cluster resize 3 --remove 3,4 --dry-run
   walrusctl cluster resize 3 --remove 3,4 --yes --wait --timeout 1h")]
     Resize(Resize),
-    /// Restart or upgrade one node after the other, the controller last
+    /// Restart or upgrade the nodes one at a time (rolling restart), the controller last
     ///
-    /// Each node waits until it is safe to stop it, and takes the stop lock. The command ends at the
-    /// first trouble, and names the nodes that are left.
+    /// For each node, the command waits until the node can stop safely, and takes the stop lock,
+    /// which lets only one node stop at a time. At the first problem, the command ends and lists
+    /// the remaining nodes.
     #[command(after_help = "\
 Examples:
   walrusctl cluster restart --exec 'ssh {host} sudo systemctl restart walrusd'
   walrusctl cluster restart --exec 'kubectl delete pod walrus-{node}' --yes")]
     Restart(Restart),
-    /// Get topics, groups, users and rules back from a bucket, into a cluster without topics
+    /// Restore topics, groups, users and ACLs from a bucket into a cluster without topics
     ///
     /// Shows the plan first. Offsets stay the same, and no segment is downloaded. Start the new nodes
     /// with walrusd --await-restore, so that clients wait until the restore is complete.
@@ -69,7 +70,7 @@ Examples:
   walrusctl cluster status -o json | jq .segments")]
     #[command(visible_aliases = ["get", "describe"])]
     Status,
-    /// Show which feature level the cluster uses and which levels its nodes know
+    /// Show which feature level the cluster uses and which levels its nodes support
     ///
     /// A new version of walrusd may bring a new feature level. The cluster uses it after
     /// walrusctl cluster upgrade finish; until then each node can return to its old version.
@@ -99,7 +100,7 @@ Examples:
 /// Arguments of `walrusctl cluster resize`.
 #[derive(Debug, clap::Args)]
 pub struct Resize {
-    /// The nodes with lower IDs stay
+    /// New number of nodes; nodes with lower IDs stay
     #[arg(value_name = "N")]
     pub size: u16,
     /// The nodes that may be removed, separated by commas; naming other nodes removes nothing
@@ -116,7 +117,7 @@ pub struct Resize {
 /// Flags of `walrusctl cluster health`.
 #[derive(Debug, clap::Args)]
 pub struct Health {
-    /// Smallest number of nodes; with fewer the cluster counts as degraded
+    /// Minimum number of nodes; with fewer nodes the cluster counts as degraded
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub nodes: usize,
     /// Whether to wait for the end.
@@ -129,15 +130,15 @@ pub struct Health {
 pub enum Upgrade {
     /// Use the newest feature level; after that no node can return to its old version
     ///
-    /// Refused while a node does not know that level, with the names of these nodes. Nothing is
-    /// restarted.
+    /// The command is refused if a node does not support that level, and names each such node.
+    /// Nothing is restarted.
     #[command(after_help = "\
 Examples:
   walrusctl cluster upgrade finish --dry-run
   walrusctl cluster upgrade finish --yes
   walrusctl cluster upgrade finish --without 3")]
     Finish {
-        /// A fenced node that need not know the level; it can return only with the new version
+        /// Finish without this fenced node; the node can then return only with the new version
         #[arg(long, value_name = "NODE")]
         without: Vec<NodeId>,
         /// Confirmation, dry run and reason.

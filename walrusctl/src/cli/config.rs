@@ -14,7 +14,7 @@ Examples:
   walrusctl config list --changed
   walrusctl config list --group billing")]
     List {
-        /// Leave out those that have their default
+        /// Omit settings that have their default value
         #[arg(long)]
         changed: bool,
         /// Whose.
@@ -27,7 +27,7 @@ Example:
   walrusctl config get topics.retention-ms")]
     #[command(visible_alias = "describe")]
     Get {
-        /// Its key, or Kafka's name of it
+        /// Key of the setting, or its name in Kafka
         #[arg(value_name = "SETTING")]
         key: String,
         /// Whose.
@@ -100,7 +100,7 @@ Example:
         #[command(flatten)]
         of: QuotaOf,
     },
-    /// Set quotas, per second and node; the plan names the clients that they throttle
+    /// Set quotas, per second and per node; the plan lists the clients that would be throttled
     ///
     /// The keys are producer_byte_rate, consumer_byte_rate, request_percentage and
     /// controller_mutation_rate, and for an address connection_creation_rate.
@@ -140,7 +140,7 @@ Example:
 #[derive(Debug, clap::Args)]
 #[group(required = true, multiple = true)]
 pub struct QuotaOf {
-    /// A user, or `<default>` for each one without a quota
+    /// A user, or `<default>` for every user without a quota
     #[arg(long, value_name = "USER")]
     pub user: Option<String>,
     /// A client.id, or `<default>`

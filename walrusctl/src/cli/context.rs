@@ -43,7 +43,7 @@ pub struct NewContext {
     /// Name of the context
     #[arg(value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub name: String,
-    /// The console starts read-only
+    /// Mark the cluster as production: the console starts read-only
     #[arg(long)]
     pub production: bool,
     /// CA certificate of the nodes: connect with TLS

@@ -18,7 +18,7 @@ pub struct Export {
 /// The files that describe a cluster.
 #[derive(Debug, clap::Args)]
 pub struct Files {
-    /// A file, a folder with .yaml and .yml files, or - for standard input; may be repeated
+    /// A file, a directory with .yaml and .yml files, or - for standard input; may be repeated
     #[arg(short = 'f', long = "file", value_name = "PATH", required = true)]
     pub paths: Vec<PathBuf>,
 }
@@ -32,10 +32,12 @@ pub struct Apply {
     /// Only look for mistakes in the files; needs no cluster
     #[arg(long, conflicts_with_all = ["prune", "confirm", "yes", "dry_run"])]
     pub check: bool,
-    /// Also delete what the files lack, in the sections that they have
+    /// Also delete objects that are not in the files; applies only to sections that the files
+    /// contain
     #[arg(long)]
     pub prune: bool,
-    /// The text that a plan with deletions asks for, like delete-2; --yes is not enough for those
+    /// Confirm a plan with deletions by the text that it asks for, like delete-2; --yes is not
+    /// enough
     #[arg(long, value_name = "TEXT")]
     pub confirm: Option<String>,
     /// Confirmation, dry run and reason.

@@ -25,10 +25,10 @@ Example:
         #[arg(value_name = "NODE")]
         node: NodeId,
     },
-    /// Let a node use a further disk
+    /// Add a disk to a node
     ///
-    /// New segments go there; none is moved to it. The same command ends a drain, and brings back a
-    /// failed disk that works again.
+    /// The node places new segments on the disk, and moves no existing segments. This command also
+    /// ends the drain of a disk, and brings back a failed disk that works again.
     #[command(after_help = "\
 Examples:
   walrusctl disk add 2 /mnt/disk3")]
@@ -45,7 +45,7 @@ Examples:
         #[command(flatten)]
         follow: Follow,
     },
-    /// Let a node forget a drained or failed disk
+    /// Remove a drained or failed disk from a node
     #[command(after_help = "\
 Examples:
   walrusctl disk remove 2 /mnt/disk3 --dry-run
@@ -53,7 +53,7 @@ Examples:
     Remove {
         #[command(flatten)]
         disk: OneDisk,
-        /// Give up records of which only the failed disk has a replica
+        /// Accept the loss of records whose only replica is on the failed disk
         #[arg(long)]
         accept_data_loss: bool,
     },
@@ -64,7 +64,7 @@ Examples:
 pub struct OneDisk {
     /// The node's id
     pub node: NodeId,
-    /// The disk's folder on that node
+    /// The disk's directory on that node
     pub path: String,
     #[command(flatten)]
     pub consent: Consent,

@@ -14,8 +14,9 @@ pub enum Gc {
     /// segment, its files are kept for a grace time while the disk has room (KEPT). Then they are
     /// removed; the disk space is free when no reader has them open.
     ///
-    /// Batches of busy partitions may lie in files of the write-ahead log (WAL FILES). Deleted ones
-    /// take space there (DEAD) until the batches beside them are deleted or copied out.
+    /// Batches of busy partitions may be stored in files of the write-ahead log (WAL FILES).
+    /// Deleted batches still take space (DEAD) until the other batches in the file are deleted or
+    /// copied to segment files.
     #[command(after_help = "\
 Examples:
   walrusctl gc status

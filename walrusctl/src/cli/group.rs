@@ -15,8 +15,8 @@ pub enum Group {
     /// List consumer groups with their lag, and records that retention will delete unread
     ///
     /// BEHIND is the age of the oldest unread record. RISK names the records that retention will
-    /// delete before the group reads them, at the speed of the last five minutes. A plus means that
-    /// the lag of some partitions is unknown; group get shows which, and why.
+    /// delete before the group reads them, at the speed of the last five minutes. A plus sign means
+    /// that the lag of some partitions is unknown; group get shows which partitions, and why.
     #[command(after_help = "\
 Examples:
   walrusctl group list
@@ -89,11 +89,11 @@ Example:
         #[command(flatten)]
         consent: Consent,
     },
-    /// Deliver the records of dead letters again, to their share group alone
+    /// Deliver dead-lettered records again, only to their share group
     ///
-    /// They keep their offsets and get all attempts again. A record is sent only if the log still
-    /// has it, and only once for each failure, so an interrupted run can be repeated. The plan says
-    /// which records are left out, and why.
+    /// The records keep their offsets, and their delivery count starts again. A record is sent only
+    /// if the log still has it, and only once for each failure, so an interrupted run can be
+    /// repeated. The plan says which records are left out, and why.
     #[command(after_help = "\
 Example:
   walrusctl group resend workers --since 2h --dry-run")]
@@ -101,13 +101,13 @@ Example:
         /// Group ID
         #[arg(value_name = "GROUP", value_parser = kafka::group)]
         group: String,
-        /// The letters since a time like 2026-01-31T08:00:00Z, or 15m for the last 15 minutes
+        /// Dead letters since a time like 2026-01-31T08:00:00Z, or 15m for the last 15 minutes
         #[arg(long, value_name = "TIME", value_parser = walrus_types::units::past_flag)]
         since: walrus_types::TimestampMs,
-        /// Also send records that were sent for the same letters before
+        /// Also send records that were already resent for the same dead letters
         #[arg(long)]
         again: bool,
-        /// Also send records that cannot be compared with their letters
+        /// Also send records that cannot be compared with their dead letters
         #[arg(long)]
         unverified: bool,
         /// Confirmation, dry run and reason.
@@ -117,17 +117,17 @@ Example:
         #[command(flatten)]
         bootstrap: Bootstrap,
     },
-    /// Give a group the committed offsets of another one
+    /// Copy the committed offsets of one group to another group
     ///
-    /// The group that gets them must have no members, and need not exist.
+    /// The target group must have no members. It does not have to exist.
     #[command(after_help = "\
 Example:
   walrusctl group copy billing billing-v2 --yes")]
     Copy {
-        /// The group that has the offsets
+        /// Source group
         #[arg(value_name = "FROM", value_parser = kafka::group)]
         from: String,
-        /// The group that gets them
+        /// Target group
         #[arg(value_name = "TO", value_parser = kafka::group)]
         to: String,
         /// Confirmation, dry run and reason.

@@ -20,9 +20,9 @@ Examples:
   walrusctl history check producers.jsonl consumers.jsonl read-back.jsonl
   walrusctl history check report -o json | jq -r '.anomalies[] | [.kind, .count] | @tsv'
   TMPDIR=/var/tmp walrusctl history check report
-      Sort a history that is larger than memory in another folder than /tmp")]
+      Sort a history that is larger than memory in a directory other than /tmp")]
     Check {
-        /// Files, folders with .jsonl files, or the report folder of a playbook run
+        /// Files, directories with .jsonl files, or the report directory of a playbook run
         #[arg(value_name = "FILE", required = true, value_hint = ValueHint::AnyPath)]
         files: Vec<PathBuf>,
         /// How long two members of a group may read the same partition during a rebalance

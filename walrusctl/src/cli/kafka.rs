@@ -6,7 +6,7 @@ use walrus_kafka_client::Endpoint;
 /// The flag for clusters whose admin port cannot be reached.
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Bootstrap {
-    /// Client ports of one or more nodes [default: the ones that the admin port names]
+    /// Client ports of one or more nodes [default: the addresses that the admin port reports]
     #[arg(
         long = "bootstrap",
         value_name = "HOST:PORT,...",

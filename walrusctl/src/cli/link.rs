@@ -11,10 +11,10 @@ use crate::pace::{duration, duration_or_zero};
 /// `walrusctl link`.
 #[derive(Debug, Subcommand)]
 pub enum Link {
-    /// Show what a move from a Kafka cluster takes
+    /// Check what a migration from a Kafka cluster requires
     ///
-    /// Needs no Walrus cluster and changes nothing. The exit status is 6 if something blocks the move,
-    /// and 9 if something could not be seen.
+    /// Needs no Walrus cluster and changes nothing. The exit status is 6 if something blocks the
+    /// move, and 9 if something could not be checked.
     #[command(after_help = "\
 Examples:
   walrusctl link assess kafka-1:9092
@@ -79,10 +79,11 @@ Examples:
         #[command(flatten)]
         login: SourceLogin,
     },
-    /// Let clients write mirrors, after all records of the source
+    /// Make mirrors writable after all records of the source are copied
     ///
-    /// Waits until producers have left the source and all is copied. Until then Ctrl-C leaves no trace.
-    /// From then on the promotion is an operation, which walrusctl op list shows.
+    /// The command waits until producers have stopped writing to the source and all records are
+    /// copied. During that wait, Ctrl-C cancels without any change. After the wait, the promotion
+    /// runs as an operation, which walrusctl op list shows.
     #[command(after_help = "\
 Examples:
   walrusctl link promote orders payments --dry-run
@@ -90,13 +91,13 @@ Examples:
     Promote {
         #[command(flatten)]
         which: LinkTopics,
-        /// For how long nothing may have been written at the source
+        /// How long the source must have received no writes
         #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = duration_or_zero)]
         idle: Duration,
     },
-    /// Let clients write mirrors at once, without the source
+    /// Make mirrors writable immediately, without waiting for the source
     ///
-    /// What is not copied yet is lost, and open transactions are aborted.
+    /// Records that are not copied yet are lost, and open transactions are aborted.
     #[command(after_help = "\
 Examples:
   walrusctl link failover '*' --dry-run
@@ -109,14 +110,15 @@ Examples:
   walrusctl link reverse orders")]
     #[command(mut_arg("topics", |topics| topics.required(false).default_value("*")))]
     Reverse(LinkTopics),
-    /// Make topics that clients write here mirrors of the source
+    /// Turn writable topics of this cluster into mirrors of the source
     ///
-    /// Ends the way back to Kafka, and begins a planned switch or a failback between two sites.
+    /// Use this as the last step of a move back to Kafka, or as the first step of a planned switch
+    /// or a failback between two sites.
     #[command(after_help = "\
 Examples:
   walrusctl link demote orders")]
     Demote(LinkTopics),
-    /// Save the records that the source lacks as TOPIC.diverged, and follow it again
+    /// Save the records that the source lacks as TOPIC.diverged, and mirror the source again
     #[command(after_help = "\
 Examples:
   walrusctl link rewind orders --dry-run")]
@@ -131,9 +133,10 @@ Examples:
 Examples:
   walrusctl link retry orders")]
     Retry(LinkTopics),
-    /// Let groups join here that wait for a link
+    /// Let groups that a link holds back join this cluster
     ///
-    /// They continue at the offsets that they have here, and may process records twice.
+    /// The groups continue at their committed offsets in this cluster, and may process records
+    /// twice.
     #[command(after_help = "\
 Examples:
   walrusctl link release from-a --dry-run
@@ -141,7 +144,8 @@ Examples:
     Release {
         /// The link
         link: String,
-        /// The groups [default: all that it holds back, except those that work at the source]
+        /// The groups [default: all groups that the link holds back, except groups that are active
+        /// at the source]
         #[arg(value_name = "GROUP")]
         groups: Vec<String>,
         #[command(flatten)]
@@ -154,7 +158,7 @@ Examples:
     CopyAccess {
         /// The link
         link: String,
-        /// Also allow this principal what it may do with the cluster itself
+        /// Also copy this principal's permissions on the cluster resource
         #[arg(long, value_name = "PRINCIPAL")]
         cluster_rights: Vec<String>,
         #[command(flatten)]
@@ -162,7 +166,7 @@ Examples:
         #[command(flatten)]
         consent: Consent,
     },
-    /// Stop copying for a while
+    /// Pause copying
     #[command(after_help = "\
 Examples:
   walrusctl link pause old")]
@@ -172,7 +176,7 @@ Examples:
         #[command(flatten)]
         consent: Consent,
     },
-    /// Go on after a pause
+    /// Continue copying after a pause
     #[command(after_help = "\
 Examples:
   walrusctl link resume old")]
@@ -199,10 +203,10 @@ Examples:
 pub struct Assess {
     /// Brokers of the cluster
     pub source: String,
-    /// Names with * and commas; ! leaves one out
+    /// Topic names, separated by commas; * matches any text, and ! excludes a name
     #[arg(long, value_name = "PATTERN", default_value = "*")]
     pub topics: String,
-    /// The bytes per second with which the time to copy is estimated
+    /// Bytes per second to assume when estimating the time to copy
     #[arg(long, value_name = "BYTES", default_value = "100MiB")]
     pub rate: String,
     #[command(flatten)]
@@ -220,7 +224,7 @@ pub struct SourceLogin {
 /// The settings of a link.
 #[derive(Debug, Args)]
 pub struct LinkSettings {
-    /// Names with * and commas; ! leaves one out
+    /// Topic names, separated by commas; * matches any text, and ! excludes a name
     #[arg(long, value_name = "PATTERN")]
     pub topics: Option<String>,
     /// The groups whose offsets are copied [default: *]
@@ -235,10 +239,10 @@ pub struct LinkSettings {
     /// Begin new mirrors at this time, like 2026-12-01T00:00:00Z or 3d
     #[arg(long, value_name = "TIME", value_parser = past_flag)]
     pub from: Option<TimestampMs>,
-    /// Keep records by the retention here, also if the source deletes them
+    /// Apply only this cluster's retention: keep records even if the source deletes them
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub keep: Option<String>,
-    /// Pass what producers write to a mirror on to the source
+    /// Forward records that producers write to a mirror to the source
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub forward: Option<String>,
     /// Also copy this schema registry, with its ids
@@ -260,7 +264,7 @@ pub struct LinkTopics {
     /// The link, if several have such topics
     #[arg(long, value_name = "NAME")]
     pub link: Option<String>,
-    /// Wait no longer than this; then the exit status is 8
+    /// Maximum time to wait; after it the exit status is 8
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
     pub timeout: Duration,
     #[command(flatten)]

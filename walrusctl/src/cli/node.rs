@@ -18,7 +18,8 @@ Examples:
         #[arg(long)]
         all: bool,
     },
-    /// Show a node: its trouble, what it holds, its figures, and the tests by other nodes
+    /// Show a node: its problems, data and statistics, and the tests that other nodes ran against
+    /// it
     #[command(
         visible_alias = "describe",
         after_help = "\
@@ -40,16 +41,17 @@ Example:
     Ready,
     /// Check whether the node on this machine may stop, without a login
     ///
-    /// For stop hooks: exit status 0 if it may, 7 if the cluster needs it. A yes takes the stop lock:
-    /// no other node gets one until this node is back, or for five minutes. To only look, use
+    /// Use this in stop hooks. The exit status is 0 if the node may stop, and 7 if the cluster
+    /// needs the node. With status 0 the node takes the stop lock, so no other node may stop until
+    /// this node is back or five minutes have passed. To check without taking the lock, use
     /// walrusctl impact.
     #[command(after_help = "\
 Example:
   walrusctl node may-stop --wait --timeout 1h")]
     MayStop(Follow),
-    /// Let a node that waits in its stop hook stop, although the cluster needs it
+    /// End the wait in a node's stop hook, so that the node stops although the cluster needs it
     ///
-    /// The plan shows what stops with it. No acknowledged record is lost.
+    /// The plan shows what becomes unavailable. No acknowledged record is lost.
     #[command(after_help = "\
 Examples:
   walrusctl node release 1 --dry-run
@@ -65,7 +67,7 @@ Examples:
         #[command(flatten)]
         consent: Consent,
     },
-    /// Give back the stop lock of a node that will not stop after all
+    /// Release the stop lock of a node that will not stop after all
     #[command(after_help = "\
 Example:
   walrusctl node unlock 1 --yes")]
@@ -101,7 +103,7 @@ Example:
         /// Node ID, like 1 or n1
         #[arg(value_name = "NODE")]
         node: NodeId,
-        /// How much less it should store, like 500GiB
+        /// Amount of data to move off the node, like 500GiB
         #[arg(value_name = "SIZE", value_parser = size)]
         bytes: u64,
         /// Confirmation, plan and wait.
@@ -113,7 +115,7 @@ Example:
 Example:
   walrusctl node undrain 2 --yes")]
     Undrain(Change),
-    /// Remove a node from the cluster for good
+    /// Remove a node from the cluster permanently
     ///
     /// Drains the node, waits until every segment has enough replicas elsewhere, and removes it
     /// from the metadata quorum. Refused if that would lose the last replica of a segment or the

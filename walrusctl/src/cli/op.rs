@@ -41,13 +41,13 @@ Example:
         /// ID of the operation
         #[arg(value_name = "ID")]
         id: OperationId,
-        /// Wait no longer than this; then the exit status is 8
+        /// Maximum time to wait; after it the exit status is 8
         #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
         timeout: Duration,
     },
     /// Cancel an operation
     ///
-    /// What it has done stays. A node or a disk that it was draining is used again.
+    /// Finished steps are not undone. A node or disk that was being drained is used again.
     #[command(after_help = "\
 Example:
   walrusctl op cancel 4711 --yes")]

@@ -41,7 +41,7 @@ fn short_reason(text: &str) -> Result<String, String> {
 pub struct Planned {
     #[command(flatten)]
     pub consent: Consent,
-    /// Carry out a plan of --dry-run; refused if its result would be different now
+    /// Run a plan that --dry-run printed; refused if the result would be different now
     #[arg(long, value_name = "PLAN", conflicts_with = "dry_run")]
     pub plan: Option<PlanId>,
     #[command(flatten)]
@@ -51,10 +51,10 @@ pub struct Planned {
 /// Flags of commands that can wait.
 #[derive(Debug, Clone, Copy, clap::Args)]
 pub struct Follow {
-    /// Wait until it is finished
+    /// Wait until the command's work is finished
     #[arg(short, long)]
     pub wait: bool,
-    /// Wait no longer than this; then the exit status is 8
+    /// Maximum time to wait; after it the exit status is 8
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
     pub timeout: Duration,
 }

@@ -49,14 +49,14 @@ Examples:
   walrusctl playbook run playbook-runs/smoke-20260131-080000/playbook.json --seed 4711
       Repeat a run, from its report")]
     Run(Box<PlaybookRun>),
-    /// Write the report of a run again, from the files in its folder
+    /// Write the report of a run again, from the files in its directory
     ///
     /// This also works for a run that was killed: the verdict covers what its clients had recorded.
     #[command(after_help = "\
 Examples:
   walrusctl playbook report playbook-runs/smoke-20260131-080000")]
     Report {
-        /// Report folder of the run
+        /// Report directory of the run
         #[arg(value_name = "DIR")]
         folder: PathBuf,
     },

@@ -21,7 +21,7 @@ pub struct PlaybookRun {
     /// Run against any Kafka cluster with these bootstrap servers
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
     pub bootstrap: Vec<Endpoint>,
-    /// Folder for the report [default: playbook-runs/NAME-DATE-TIME]
+    /// Directory for the report [default: playbook-runs/NAME-DATE-TIME]
     #[arg(long, value_name = "DIR")]
     pub report: Option<PathBuf>,
     /// Number of seeds to simulate (with --against sim)

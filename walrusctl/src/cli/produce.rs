@@ -19,13 +19,14 @@ pub struct Produce {
     /// Text between key and value in each line; \t is a tab [default: lines have no key]
     #[arg(short, long, value_name = "TEXT", value_parser = separator)]
     pub key_separator: Option<String>,
-    /// What a line is: text is the value, json a record as consume --format json writes it
+    /// Input format: with text, each line is a value; with json, each line is a record as consume
+    /// --format json writes it
     #[arg(long, value_name = "FORMAT", value_parser = ["text", "json"], ignore_case = true, conflicts_with = "key_separator")]
     pub format: Option<String>,
     /// Read each value as JSON, and encode it with this schema [default version: the latest]
     #[arg(long, value_name = "SUBJECT[@VERSION]")]
     pub schema: Option<super::Versioned>,
-    /// The same for keys
+    /// Read each key as JSON, and encode it with this schema
     #[arg(long, value_name = "SUBJECT[@VERSION]")]
     pub key_schema: Option<super::Versioned>,
     /// The Protobuf message of the values [default: the first]

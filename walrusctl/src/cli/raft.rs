@@ -15,7 +15,8 @@ Examples:
   walrusctl raft status -o json | jq .leader")]
     #[command(visible_aliases = ["get", "describe"])]
     Status,
-    /// Choose the voters, in place of the controller, which spreads them over racks
+    /// Choose the voters yourself; by default the controller chooses them and spreads them over
+    /// racks
     #[command(after_help = "\
 Examples:
   walrusctl raft voters 1 4 7 --yes --wait

@@ -16,7 +16,7 @@ pub struct Impact {
     /// All nodes of this rack
     #[arg(long, value_name = "NAME")]
     pub rack: Option<String>,
-    /// Let topics with the replication factor 1 stop
+    /// Accept that topics with replication factor 1 become unavailable
     #[arg(long)]
     pub accept_unreplicated: bool,
     /// Whether to wait until it is safe.
@@ -33,10 +33,10 @@ pub struct Restart {
     /// Only these nodes [default: all]
     #[arg(value_name = "NODE", value_delimiter = ',')]
     pub nodes: Vec<NodeId>,
-    /// Let topics with the replication factor 1 stop
+    /// Accept that topics with replication factor 1 become unavailable
     #[arg(long)]
     pub accept_unreplicated: bool,
-    /// The longest wait for each step of a node
+    /// Maximum time to wait for each step of a node's restart
     #[arg(long, value_name = "DURATION", default_value = "10m", value_parser = duration)]
     pub timeout: Duration,
     /// Confirmation, dry run and reason.

@@ -22,7 +22,7 @@ pub enum Schema {
     #[command(after_help = "Examples:\n  walrusctl schema get orders-value@2")]
     #[command(visible_alias = "describe")]
     Get {
-        /// Without a version, the latest
+        /// Subject and version; without a version, the latest
         #[arg(value_name = "SUBJECT[@VERSION]")]
         schema: Versioned,
     },
@@ -31,10 +31,10 @@ pub enum Schema {
         after_help = "Examples:\n  walrusctl schema diff orders-value\n  walrusctl schema diff orders-value@1 orders-value@3"
     )]
     Diff {
-        /// Alone, it is compared with the version before it
+        /// Subject and version; if given alone, it is compared with the previous version
         #[arg(value_name = "SUBJECT[@VERSION]")]
         first: Versioned,
-        /// The newer one
+        /// The newer version to compare with
         #[arg(value_name = "SUBJECT[@VERSION]")]
         second: Option<Versioned>,
     },
@@ -60,7 +60,7 @@ Examples:
         after_help = "Examples:\n  walrusctl schema config orders-value --set compatibility=FULL"
     )]
     Config {
-        /// Without one, the registry
+        /// Subject; omit it for the whole registry
         subject: Option<String>,
         /// compatibility, compatibilityPolicy, normalize, validateNewSchemas, alias, mode, or another config; may be repeated
         #[arg(long, value_name = "NAME=VALUE", value_parser = pair::<String>)]
@@ -71,10 +71,11 @@ Examples:
     /// Delete a version or a subject; records with its ids stay readable
     #[command(after_help = "Examples:\n  walrusctl schema delete orders-value@1")]
     Delete {
-        /// Without a version, the whole subject
+        /// Subject and version; without a version, the whole subject is deleted
         #[arg(value_name = "SUBJECT[@VERSION]")]
         schema: Versioned,
-        /// Forget what was deleted before; records with its ids cannot be decoded any more
+        /// Permanently remove a version or subject that is already deleted; records with its ids
+        /// can no longer be decoded
         #[arg(long)]
         permanent: bool,
         #[command(flatten)]
@@ -110,7 +111,7 @@ pub struct SchemaImport {
     /// Only the subjects that begin with this
     #[arg(long, value_name = "PREFIX")]
     pub subjects: Option<String>,
-    /// Put them into this schema context, which has ids of its own
+    /// Import into this schema context, which has its own ids
     #[arg(long, value_name = "NAME")]
     pub into: Option<String>,
     #[command(flatten)]

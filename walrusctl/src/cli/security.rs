@@ -65,7 +65,7 @@ Examples:
         #[command(flatten)]
         consent: Consent,
     },
-    /// Delete a user and end its connections; its rules stay
+    /// Delete a user and close its connections; its ACLs stay
     #[command(after_help = "\
 Example:
   walrusctl user delete alice --yes")]
@@ -128,19 +128,19 @@ pub struct Who {
 pub enum Acl {
     /// Allow a user to do something
     ///
-    /// The right to read, write, delete or alter includes the right to describe.
+    /// Permission to read, write, delete or alter includes permission to describe.
     #[command(after_help = "\
 Examples:
   walrusctl acl allow alice read,write topic:orders
   walrusctl acl allow alice read topic:orders group:readers     # a consumer with a group
   walrusctl acl allow '*' describe 'topic:public-*'")]
     Allow(Who),
-    /// Deny a user something, whatever other rules allow
+    /// Deny a user an operation, even if other ACLs allow it
     #[command(after_help = "\
 Example:
   walrusctl acl deny bob all 'topic:salaries*'")]
     Deny(Who),
-    /// Remove rules that allow; with --deny, rules that deny
+    /// Remove allow ACLs, or with --deny, deny ACLs
     #[command(after_help = "\
 Example:
   walrusctl acl remove alice write topic:orders")]
@@ -148,21 +148,21 @@ Example:
         /// The rules.
         #[command(flatten)]
         who: Who,
-        /// Remove rules that deny
+        /// Remove deny ACLs instead of allow ACLs
         #[arg(long)]
         deny: bool,
     },
-    /// List the rules
+    /// List the ACLs
     #[command(after_help = "\
 Examples:
   walrusctl acl list
   walrusctl acl list --user alice")]
     List {
-        /// Only rules for this user
+        /// Only ACLs of this user
         #[arg(long, value_name = "USER")]
         user: Option<String>,
     },
-    /// Show the rules for one user
+    /// Show the ACLs of one user
     #[command(
         visible_alias = "describe",
         after_help = "\

@@ -42,7 +42,7 @@ Examples:
         /// Partition, like orders/0
         #[arg(value_name = "TOPIC/PARTITION")]
         partition: Place,
-        /// Maximum number of segments, the newest
+        /// Maximum number of segments to show; the newest are shown
         #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=1000))]
         limit: u16,
     },
@@ -63,9 +63,9 @@ Example:
     },
     /// List the partitions that are pinned to nodes
     ///
-    /// A reassignment that names its nodes, as kafka-reassign-partitions makes it, pins the partition
-    /// to them. The balance does not move it. A failover, a repair or a drain does, and it returns
-    /// afterwards.
+    /// A reassignment, for example with kafka-reassign-partitions, pins a partition to the nodes
+    /// that it names. Automatic balancing does not move a pinned partition. A failover, a repair or
+    /// a drain can move the partition, which returns to its nodes afterwards.
     #[command(after_help = "\
 Examples:
   walrusctl segment pins
@@ -92,11 +92,12 @@ Examples:
     },
     /// Seal a segment whose replicas are permanently lost (may lose acknowledged records)
     ///
-    /// A partition without a leader gets a new one when enough replicas of its open segment are up.
-    /// If they are lost for good, this command seals the segment with the records that the other
-    /// replicas have, so that the partition can be written again. Acknowledged records that only
-    /// the lost replicas had are gone, and the chain of segments shows it. If one of the missing
-    /// nodes can still be started, start it instead: then nothing is lost. The plan is shown first.
+    /// A partition without a leader gets a new leader when enough replicas of its open segment are
+    /// up. If those replicas are permanently lost, this command seals the segment with the records
+    /// that the other replicas have, so that the partition can be written again. Acknowledged
+    /// records that only the lost replicas had are gone, and the chain of segments shows it. If one
+    /// of the missing nodes can still be started, start it instead: then nothing is lost. The plan
+    /// is shown first.
     #[command(after_help = "\
 Examples:
   walrusctl segment unsafe-seal orders/0 --dry-run
@@ -118,9 +119,9 @@ Examples:
     },
     /// Give up the sealed segments of a partition that are permanently lost (loses their records)
     ///
-    /// Consumers stop at a sealed segment that no running node and no bucket has, and a new leader
-    /// may take no writes. This command gives up the offsets that are missing. Consumers pass them,
-    /// and all records before and after them stay. If one of the missing nodes can still be started,
+    /// Consumers stop at a sealed segment that is on no running node and in no bucket, and a new
+    /// leader may reject writes. This command gives up the missing offsets. Consumers then skip
+    /// these offsets, and all other records stay. If one of the missing nodes can still be started,
     /// start it instead: then nothing is lost. The plan is shown first, with the transactions and
     /// groups that are affected.
     #[command(after_help = "\

@@ -6,7 +6,8 @@ use walrus_admin_api::Endpoint;
 /// `walrusctl shell`.
 #[derive(Debug, Args)]
 pub struct Shell {
-    /// Client port of a node [default: the ones that the admin port names, else 127.0.0.1:9091]
+    /// Client port of a node [default: the addresses that the admin port reports, else
+    /// 127.0.0.1:9091]
     #[arg(long, value_name = "HOST:PORT", value_parser = client_port)]
     pub addr: Option<Endpoint>,
 }

@@ -15,9 +15,9 @@ fn days() -> RangedU64ValueParser {
 /// `walrusctl tls`.
 #[derive(Debug, Subcommand)]
 pub enum Tls {
-    /// Make CAs and certificates for a new cluster, in a new folder
+    /// Make CAs and certificates for a new cluster, in a new directory
     ///
-    /// The folder has everything for a node on this machine (walrusd --tls-dir) and for an
+    /// The directory has everything for a node on this machine (walrusd --tls-dir) and for an
     /// administrator (walrusctl --tls-dir). Clients trust its ca.pem.
     #[command(after_help = "\
 Examples:
@@ -25,7 +25,7 @@ Examples:
   walrusctl tls init certs --host node1 --host 10.0.0.1
   walrusd --tls-dir certs --login scram")]
     Init {
-        /// Folder to create
+        /// Directory to create
         #[arg(value_name = "DIR")]
         dir: PathBuf,
         /// Name or address by which clients and other nodes reach this machine; repeatable
@@ -55,7 +55,7 @@ Example:
   walrusctl tls join certs --token-file node4.token
   walrusd --node-id 4 --tls-dir certs --login scram --join node1:6001")]
     Join {
-        /// Folder to write to
+        /// Directory to write to
         #[arg(value_name = "DIR")]
         dir: PathBuf,
         /// File whose first line is the token; - reads standard input
@@ -73,7 +73,7 @@ Example:
         #[arg(long, value_name = "DAYS", default_value_t = 365, value_parser = days())]
         days: u64,
     },
-    /// Refuse a certificate on every port of the cluster, and end its connections
+    /// Reject a certificate on every port of the cluster, and close its connections
     #[command(after_help = "\
 Examples:
   walrusctl tls revoke 5C0FFEE1     # tls show prints the serial number
@@ -113,7 +113,7 @@ pub struct Invite {
     /// Host name of the new node
     #[arg(value_name = "NAME")]
     pub name: String,
-    /// Further name or address of the new node; repeatable
+    /// Additional name or address of the new node; repeatable
     #[arg(long, value_name = "HOST")]
     pub host: Vec<String>,
     /// Address of this machine that the new node reaches; port 0 takes a free one
@@ -130,7 +130,7 @@ pub struct Invite {
 /// `walrusctl tls issue`.
 #[derive(Debug, Subcommand)]
 pub enum Issue {
-    /// A folder for the --tls-dir of another node, without the keys of the CAs
+    /// Make the --tls-dir of another node, without the keys of the CAs
     #[command(after_help = "\
 Example:
   walrusctl --tls-dir certs tls issue node node2 --host 10.0.0.2 --out node2-certs")]
@@ -138,17 +138,17 @@ Example:
         /// Host name of the node
         #[arg(value_name = "NAME")]
         name: String,
-        /// Further name or address of the node; repeatable
+        /// Additional name or address of the node; repeatable
         #[arg(long, value_name = "HOST")]
         host: Vec<String>,
-        /// Folder to write to [default: NAME]
+        /// Directory to write to [default: NAME]
         #[arg(long, value_name = "DIR")]
         out: Option<PathBuf>,
         /// Days until it expires
         #[arg(long, value_name = "DAYS", default_value_t = 365, value_parser = days())]
         days: u64,
     },
-    /// A certificate with which a client or an operator logs in, and ready-made settings for it
+    /// Make a login certificate for a client or an operator, and print the client settings
     #[command(after_help = "\
 Examples:
   walrusctl --tls-dir certs tls issue client alice
@@ -161,7 +161,7 @@ Examples:
         /// Also let the user use the admin API
         #[arg(long, value_name = "ROLE", ignore_case = true)]
         role: Option<Role>,
-        /// Folder to write NAME.pem, NAME.key and NAME.java.pem to [default: --tls-dir]
+        /// Directory to write NAME.pem, NAME.key and NAME.java.pem to [default: --tls-dir]
         #[arg(long, value_name = "DIR")]
         out: Option<PathBuf>,
         /// Replace an earlier certificate of this name

@@ -173,7 +173,7 @@ Examples:
         /// Topic names
         #[arg(value_name = "TOPIC", value_parser = topic, required = true)]
         topics: Vec<String>,
-        /// Also delete the records from the bucket now; no undelete is possible then
+        /// Also delete the records from the bucket now; this makes undelete impossible
         #[arg(long)]
         purge: bool,
         /// Confirmation, dry run and reason.
@@ -185,8 +185,8 @@ Examples:
     },
     /// Get a deleted topic back from the bucket
     ///
-    /// It stays there for bucket.window-ms, a day by default. Its records keep their offsets, and
-    /// its groups and queues continue where they were.
+    /// A deleted topic stays in the bucket for bucket.window-ms, a day by default. Its records keep
+    /// their offsets, and its groups and queues continue where they were.
     #[command(after_help = "\
 Examples:
   walrusctl topic undelete orders --plan
@@ -195,14 +195,14 @@ Examples:
         /// Topic name
         #[arg(value_name = "TOPIC", value_parser = topic)]
         topic: String,
-        /// Another name for it
+        /// Restore the topic under this name
         #[arg(long = "as", value_name = "TOPIC", value_parser = topic)]
         name: Option<String>,
         /// Time and confirmation.
         #[command(flatten)]
         how: FromBucket,
     },
-    /// Create a topic with the records that the bucket has of another one, without copying them
+    /// Create a topic from another topic's records in the bucket, without copying the records
     ///
     /// The new topic has the same partitions, offsets and configs. From then on the two are
     /// independent.

@@ -9,8 +9,8 @@ use super::{order::Consent, segment::Place};
 pub enum Txn {
     /// List open transactions, and those that hang in a partition
     ///
-    /// Consumers with isolation.level=read_committed get no record of a partition from the first
-    /// record of an open transaction on. A transaction hangs if no coordinator will end it.
+    /// Consumers with isolation.level=read_committed cannot read past the first record of an open
+    /// transaction. A transaction hangs if no coordinator will end it.
     #[command(after_help = "\
 Examples:
   walrusctl txn list

@@ -5,10 +5,11 @@ use clap::builder::NonEmptyStringValueParser;
 /// Arguments of `walrusctl why`.
 #[derive(Debug, clap::Args)]
 pub struct Why {
-    /// A name of any kind; or, before a name, its kind: group, client, topic, partition or node
+    /// The name to explain; or its kind (group, client, topic, partition or node), followed by the
+    /// name
     #[arg(value_name = "OBJECT|KIND", value_parser = NonEmptyStringValueParser::new())]
     pub first: Option<String>,
-    /// The name of something of that kind; for a client its client.id, its user or its address
+    /// The name, if a kind comes first; for a client, its client.id, its user or its address
     #[arg(value_name = "OBJECT", value_parser = NonEmptyStringValueParser::new())]
     pub name: Option<String>,
 }

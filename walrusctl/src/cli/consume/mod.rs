@@ -28,16 +28,17 @@ pub struct Consume {
     /// Partitions without a committed offset start at --from. The group must have no members.
     #[arg(short, long, value_name = "GROUP", value_parser = group)]
     pub group: Option<String>,
-    /// Work as a member of this share group: each record goes to one member
+    /// Consume as a member of this share group: each record goes to one member
     ///
-    /// A record is accepted when it is written. The group's configs decide where it starts.
+    /// Each record is acknowledged after it is printed. The group's configs decide where the group
+    /// starts.
     #[arg(long, value_name = "GROUP", value_parser = group, conflicts_with_all = ["group", "from", "partitions", "key", "grep", "headers", "condition", "latest", "isolation"])]
     pub queue: Option<String>,
     /// Run this shell command for each record of --queue, with the record on its standard input
     ///
     /// Exit status 0 accepts the record, 65 rejects it, and any other releases it for another
-    /// attempt. Its lock is renewed meanwhile. The variables RECORD_TOPIC, RECORD_PARTITION,
-    /// RECORD_OFFSET and RECORD_ATTEMPT are set.
+    /// attempt. The record's lock is renewed while the command runs. The variables RECORD_TOPIC,
+    /// RECORD_PARTITION, RECORD_OFFSET and RECORD_ATTEMPT are set.
     #[arg(long, value_name = "COMMAND", requires = "queue")]
     pub exec: Option<String>,
     /// Stop after this number of records
@@ -46,7 +47,7 @@ pub struct Consume {
     /// Read only this partition; may be repeated
     #[arg(short, long = "partition", value_name = "N", value_parser = clap::value_parser!(i32).range(0..))]
     pub partitions: Vec<i32>,
-    /// Only records with this key; its usual partition is read first
+    /// Only records with this key; the partition that the key hashes to is read first
     #[arg(long, value_name = "KEY", allow_hyphen_values = true, conflicts_with = "group")]
     pub key: Option<String>,
     /// Only records with this text in the key, the value or a header
@@ -58,7 +59,8 @@ pub struct Consume {
     /// Only JSON values that meet this JSONPath condition, like '@.amount > 100'
     #[arg(long = "where", value_name = "CONDITION", conflicts_with = "group")]
     pub condition: Option<walrus_kafka_client::Condition>,
-    /// Only the newest committed record of each key, unless it is a tombstone; reads twice
+    /// Only the newest committed record of each key, unless it is a tombstone; reads the topic
+    /// twice
     #[arg(long, conflicts_with_all = ["group", "follow", "isolation"])]
     pub latest: bool,
     /// Which records of transactions to read
@@ -70,7 +72,8 @@ pub struct Consume {
     /// Show keys, with this text between key and value; \t is a tab
     #[arg(short, long, value_name = "TEXT", value_parser = separator)]
     pub key_separator: Option<String>,
-    /// Decode with the schemas of this context; . is the default one [default: the context in which the topic's subject has the id]
+    /// Decode with the schemas of this schema context; . is the default context [default: the
+    /// context in which the topic's subject has the id]
     #[arg(long, value_name = "NAME")]
     pub schema_context: Option<String>,
     /// Address of the client port.
@@ -84,7 +87,7 @@ pub enum Isolation {
     /// All records; those of aborted and open transactions are marked
     #[value(name = "read_uncommitted", aliases = ["read-uncommitted", "uncommitted"])]
     Uncommitted,
-    /// No record of an aborted transaction, and nothing from the oldest open one on
+    /// Skip aborted transactions, and stop at the oldest open transaction
     #[value(name = "read_committed", aliases = ["read-committed", "committed"])]
     Committed,
 }
