@@ -232,7 +232,7 @@ fn confirm_name(
     if typed == name {
         return Ok(());
     }
-    let why = format!("confirmed was {typed:?}, expected {name}");
+    let why = format!("the confirmation was {typed:?}, expected {name}");
     Err(Failure::new(Exit::Usage, "nothing was changed", why))
 }
 

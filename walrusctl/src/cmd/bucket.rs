@@ -221,9 +221,9 @@ pub(super) async fn restore(
         (false, _) => {
             format!("The cluster is restored. Retention deletes nothing for {}.", age(hold_ms))
         }
-        (true, Some(_)) => "The cluster serves these records, and refuses producers.".into(),
+        (true, Some(_)) => "The cluster serves these records, and rejects producers.".into(),
         (true, None) => {
-            "The cluster serves these records and later uploads, and refuses producers.".into()
+            "The cluster serves these records and later uploads, and rejects producers.".into()
         }
     };
     let plan = plan_unless_agreed(client, console, &request(true), &how.consent).await?;
@@ -284,7 +284,7 @@ pub(super) async fn run_task(
     let mut task: BucketTask = client.send_at(at, "/v1/bucket/tasks", request).await?;
     let path = format!("/v1/bucket/tasks/{}", task.id);
     let mut asks = 0;
-    console.goes_on(format!("the task goes on at {at}: {path}"));
+    console.goes_on(format!("the task continues at {at}: {path}"));
     let mut progress: Option<(String, Progress<'_>)> = None;
     while !task.ended {
         tokio::time::sleep(ASK_EVERY).await;

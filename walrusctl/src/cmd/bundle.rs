@@ -38,7 +38,7 @@ pub(super) async fn run(
 ) -> Result<(), Failure> {
     let unwritten = |why: io::Error| {
         Failure::new(Exit::Usage, format_args!("cannot write {}", path.display()), why)
-            .next("give the name of a new file in a folder with room")
+            .next("give the name of a new file in a directory with free space")
     };
     if path.try_exists().map_err(unwritten)? {
         return Err(unwritten(io::Error::other("the file exists")));

@@ -110,7 +110,7 @@ fn not_waiting(node: &SelfStatus) -> ApiError {
             .hint("to join another cluster, start it with an empty data directory");
     }
     ApiError::new(Code::Starting, "the node does not wait for this command")
-        .hint("only a node that was started with --await-bootstrap does")
+        .hint("only a node that was started with --await-bootstrap waits for it")
 }
 
 /// Waits until the node that has given `answer` serves clients.
@@ -133,8 +133,8 @@ async fn until_formed(
         why.unwrap_or_else(|| "the node does not serve clients yet".into())
     };
     let ask = || client.get_at(at, "/v1/self");
-    let next = "the node goes on trying; if the address is not a peer port (--raft-port), repeat the \
-                command with the right one";
+    let next = "the node keeps trying; if the address is not a peer port (--raft-port), repeat \
+                the command with the correct address";
     let who = follow(until, ask, ended, left).await.map_err(|why| why.next(next))??;
     let answer = FormAnswer { cluster: Some(who.cluster.clone()), ..answer };
     console.show(&answer, |_| {

@@ -161,7 +161,7 @@ async fn wait_until_drained(
         }
         sleep(POLL_EVERY).await;
     }
-    Err(not_drained(Exit::Running, "the time is over; the drain goes on"))
+    Err(not_drained(Exit::Running, "the timeout has passed; the drain continues"))
 }
 
 /// The state of the disk that is being drained. `None` if its node does not have it any more.

@@ -24,6 +24,20 @@ pub(super) async fn send(
     client.send("/v1/gate", request).await
 }
 
+async fn change(client: &Client, request: &GateRequest) -> Result<GateAnswer, Failure> {
+    send(client, request).await.map_err(failure)
+}
+
+/// A node without the stop gate reports only that it has no such route, with a hint about ports.
+fn failure(why: ClientError) -> Failure {
+    if why.refusal().is_some_and(|refusal| refusal.message.starts_with("there is no route")) {
+        let mut failure: Failure = why.into();
+        "the node is too old for this command".clone_into(&mut failure.message);
+        return failure.next("use a node that is already upgraded: --endpoint HOST:ADMINPORT");
+    }
+    why.into()
+}
+
 /// Lets a node that waits stop, after showing what stops with it.
 pub(super) async fn release(
     node: NodeId,
@@ -32,8 +46,8 @@ pub(super) async fn release(
     client: &Client,
     console: &Console,
 ) -> Result<(), Failure> {
-    let change = format!("let {node} stop although the cluster needs it");
-    let mut preview = Preview::new(Danger::Severe, change);
+    let title = format!("let {node} stop although the cluster needs it");
+    let mut preview = Preview::new(Danger::Severe, title);
     match impact::ask(client, &[node], false).await {
         Ok(impact) => {
             preview.effects = impact.stops;
@@ -41,7 +55,7 @@ pub(super) async fn release(
         }
         // This command is the way out of a cluster that is ill, so it must work without a quorum.
         Err(why) if why.is_passing() => preview.unknowns.push(format!("what stops with it: {why}")),
-        Err(why) => return Err(why.into()),
+        Err(why) => return Err(failure(why)),
     }
     let prompt = Prompt::Name {
         warning: format!("Clients may be unable to write or read until {node} is back."),
@@ -50,7 +64,7 @@ pub(super) async fn release(
     };
     let request = GateRequest::new(node, GateAction::Release);
     let proposal = Proposal::new(consent, Journal::Note(client), preview).prompt(prompt);
-    let released = proposal.carry_out(console, async || Ok(send(client, &request).await?)).await?;
+    let released = proposal.carry_out(console, async || change(client, &request).await).await?;
     let Some(answer) = released else { return Ok(()) };
     console.show(&answer, |_| format!("{node} is released, and its stop hook ends\n"))
 }
@@ -63,10 +77,13 @@ pub(super) async fn unlock(
     console: &Console,
 ) -> Result<(), Failure> {
     let preview = Preview::new(Danger::Moderate, format!("give back the stop lock of {node}"))
-        .warning(format!("another node may then stop, so do not stop {node} without a new yes"));
+        .warning(format!(
+            "another node may then stop, so run walrusctl node may-stop again before you stop \
+             {node}"
+        ));
     let request = GateRequest::new(node, GateAction::Unlock);
     let proposal = Proposal::new(consent, Journal::Automatic(client), preview);
-    let unlocked = proposal.carry_out(console, async || Ok(send(client, &request).await?)).await?;
+    let unlocked = proposal.carry_out(console, async || change(client, &request).await).await?;
     let Some(answer) = unlocked else { return Ok(()) };
     console.show(&answer, |_| format!("{node} does not have the stop lock\n"))
 }

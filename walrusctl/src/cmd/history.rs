@@ -54,7 +54,7 @@ pub(crate) fn run(verb: &History, console: &Console) -> Result<(), Failure> {
         if found.is_empty() {
             let what = format!("no history in {}", file.display());
             return Err(Failure::new(Exit::Usage, what, "it contains no .jsonl file")
-                .next("give the files, or the report folder of a playbook run"));
+                .next("give the files, or the report directory of a playbook run"));
         }
         inputs.extend(found);
     }
@@ -122,7 +122,7 @@ fn text(Verdict { seen, anomalies }: &Verdict) -> String {
     let Seen { acked, refused, unknown, unknown_read, read, read_back, unread, pruned, .. } = seen;
     let mut text = format!(
         "acknowledged  {acked} records, in {} partitions\n\
-         refused       {refused}\n\
+         rejected      {refused}\n\
          unknown       {unknown}; unknown and in the log: {unknown_read}\n\
          read          {read}; after the run: {read_back}\n",
         seen.partitions

@@ -135,7 +135,7 @@ async fn estimate_from_health(
         stops.push("the node has the only copy of some segments".to_owned());
     }
     let safe = stops.is_empty() && risks.is_empty();
-    let notes = vec!["an older node has answered, so min.insync.replicas was not checked".into()];
+    let notes = vec!["an older node responded, so min.insync.replicas was not checked".into()];
     Ok(Some(NodeImpact { nodes: vec![node], safe, stops, risks, notes, locked: Vec::new() }))
 }
 

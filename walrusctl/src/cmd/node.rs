@@ -141,7 +141,9 @@ pub(super) async fn run(
             let Some(told) = asked.carry_out(client, console).await? else { return Ok(()) };
             console.show(&told, |told| match told.state {
                 OperationState::Done => {
-                    format!("{node} is removed: you can switch it off and delete its data folder\n")
+                    format!(
+                        "{node} is removed: you can switch it off and delete its data directory\n"
+                    )
                 }
                 _ => begun(told),
             })

@@ -125,8 +125,8 @@ impl Restarter<'_> {
         let mut restarted = Vec::new();
         while !left.is_empty() {
             let how_to_continue = format!(
-                "see walrusctl cluster health, which also names a stop lock that is left; to go \
-                 on, repeat the command with the nodes that are left: {}",
+                "see walrusctl cluster health, which also names a stop lock that is left; to \
+                 continue, repeat the command with the nodes that are left: {}",
                 list(&left)
             );
             self.console.goes_on(&how_to_continue);

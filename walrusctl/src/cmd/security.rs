@@ -161,7 +161,7 @@ fn settings_of(name: &str, has_tls: bool) -> String {
     };
     let tls = if has_tls { "; CA.PEM is the ca.pem of the cluster" } else { "" };
     format!(
-        "Rights:       walrusctl acl allow {name} read,write topic:NAME\n\n\
+        "Permissions:  walrusctl acl allow {name} read,write topic:NAME\n\n\
          Java:         security.protocol={protocol}{java}\n\
          \x20             sasl.mechanism=SCRAM-SHA-512\n\
          \x20             sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule \
@@ -330,7 +330,7 @@ async fn change(
     let unchanged = match remove.first().map(|rule| rule.permission.as_str()) {
         Some("allow") => "no such rule allows; to remove one that denies, add --deny",
         Some(_) => "no such rule denies",
-        None => "the rules are so already",
+        None => "the ACLs are already as requested",
     };
     let request = RuleRequest { add, remove };
     let send =

@@ -110,7 +110,7 @@ fn chain_text(chain: &Chain) -> String {
     }
     for gap in &chain.gaps {
         text += &format!(
-            "offsets {} to {} were given up: consumers pass them\n",
+            "offsets {} to {} were given up: consumers skip them\n",
             gap.from,
             gap.to.plus(-1)
         );

@@ -50,7 +50,7 @@ fn failed(why: impl std::fmt::Display) -> Failure {
 pub(crate) fn run(verb: &Tls, dir: Option<&Path>, console: &Console) -> Result<(), Failure> {
     let named = || {
         dir.ok_or_else(|| {
-            Failure::new(Exit::Usage, "the folder of the CAs is missing", "--tls-dir")
+            Failure::new(Exit::Usage, "the directory of the CAs is missing", "--tls-dir")
                 .next("walrusctl --tls-dir DIR tls …, with a DIR of walrusctl tls init")
         })
     };
@@ -151,9 +151,9 @@ fn authorities(dir: &Path) -> Result<(Authority, Authority), Failure> {
 /// Refuses to write the files of a node over those of an authority.
 fn check_no_authority(out: &Path) -> Result<(), Failure> {
     if out.join(folder::CA_KEY).try_exists().map_err(failed)? {
-        let why = format!("{} is the folder of a CA", out.display());
+        let why = format!("{} is the directory of a CA", out.display());
         return Err(Failure::new(Exit::Usage, "no certificate was made", why)
-            .next("choose another folder, or renew that node: walrusctl tls rotate"));
+            .next("choose another directory, or renew that node: walrusctl tls rotate"));
     }
     Ok(())
 }
@@ -177,7 +177,7 @@ fn node(
     }
     let at = out.display();
     console.note(format_args!(
-        "copy the folder {at} to that machine, and start its node with --tls-dir {at}"
+        "copy the directory {at} to that machine, and start its node with --tls-dir {at}"
     ));
     show(&[folder::server(out).certificate, folder::peer(out).certificate], console)
 }
@@ -223,7 +223,7 @@ fn check_free(files: &Files, name: &str, renew: bool) -> Result<(), Failure> {
     let at = files.certificate.display();
     let own = ["ca", "node-ca", "server", "peer", "admin"];
     if own.iter().any(|own| own.eq_ignore_ascii_case(name)) {
-        let why = format!("{at} has a meaning of its own in such a folder");
+        let why = format!("{at} is a reserved name in a TLS directory");
         return Err(Failure::new(Exit::Usage, "no certificate was made", why)
             .next("choose another name; walrusctl tls rotate renews these files"));
     }
@@ -231,7 +231,7 @@ fn check_free(files: &Files, name: &str, renew: bool) -> Result<(), Failure> {
     if exists && !renew {
         let why = format!("{at} exists");
         return Err(Failure::new(Exit::Usage, "no certificate was made", why)
-            .next("--renew replaces it; or choose another folder: --out DIR"));
+            .next("--renew replaces it; or choose another directory: --out DIR"));
     }
     Ok(())
 }
@@ -248,7 +248,7 @@ fn settings_of(files: &Files, both: &Path, made: &Certificate) -> String {
     let subject = &made.subject;
     let both = absolute(both);
     format!(
-        "Rights:       walrusctl acl allow {subject} read,write topic:NAME\n\n\
+        "Permissions:  walrusctl acl allow {subject} read,write topic:NAME\n\n\
          Java:         security.protocol=SSL\n\
          \x20             ssl.truststore.type=PEM\n\
          \x20             ssl.truststore.location={ca}\n\

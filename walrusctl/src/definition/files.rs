@@ -39,7 +39,7 @@ fn read_path(path: &Path, depth: usize) -> Result<Vec<(PathBuf, String)>, Failur
         return Ok(vec![("standard input".into(), text(io::stdin()).map_err(failed)?)]);
     }
     if depth > DEPTH_MAX {
-        return Err(unreadable(path, format!("it is more than {DEPTH_MAX} folders deep")));
+        return Err(unreadable(path, format!("it is more than {DEPTH_MAX} directories deep")));
     }
     if fs::metadata(path).map_err(failed)?.is_dir() {
         let mut files = Vec::new();

@@ -52,7 +52,10 @@ impl Decoders {
             let offset = record.stored.offset;
             notes.push(format!("the {} at offset {offset} {state}: {doubt}", part.name()));
             if self.reported.len() == DOUBTS_MAX {
-                notes.push("further doubts get no note; --format json has all of them".to_owned());
+                notes.push(
+                    "further warnings of this kind are not printed; --format json has all of them"
+                        .to_owned(),
+                );
             }
         }
     }

@@ -36,7 +36,7 @@ pub(super) async fn run(
             edits.push(Edit::AddAcl { rule });
         } else {
             left_out.push(format!(
-                "the right to {} the cluster, without --cluster-rights {}",
+                "the permission to {} the cluster, without --cluster-rights {}",
                 rule.operation,
                 in_shell(&rule.principal)
             ));

@@ -212,7 +212,7 @@ impl<'a> Wait<'a> {
         client: &Client,
         request: &LinkRequest,
     ) -> Result<(), Failure> {
-        self.outcome = "the change goes on";
+        self.outcome = "the change continues";
         loop {
             let unfinished = unfinished(client, request).await?;
             if unfinished.is_empty() {

@@ -364,7 +364,7 @@ impl Bounds {
     fn end_difference(&self, status: &LinkPartition) -> Option<Difference> {
         let OffsetPair { source, here } = self.ends;
         if status.is_mirror && here > source {
-            let what = "the source ends here, and the mirror goes on";
+            let what = "the source ends here, and the mirror continues";
             return Some(Difference { offset: source, what });
         }
         // On the way back the link writes to the source, which may grow after the end here is read.

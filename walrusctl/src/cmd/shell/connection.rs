@@ -123,7 +123,7 @@ impl<'a> Connection<'a> {
                 }
                 Err(NotConnected::Unreachable(why)) => why,
                 Err(NotConnected::LoginRefused(why)) => {
-                    let refused = Failure::new(Exit::Forbidden, "the node refused the login", why);
+                    let refused = Failure::new(Exit::Forbidden, "the node rejected the login", why);
                     return Err(refused.next("check user and password-file of the context"));
                 }
             };

@@ -111,7 +111,7 @@ pub(super) fn on_topic(topic: &Topic, configs: &[Config], formats: Formats) -> V
     let copied = Copied::of(configs.iter().filter_map(Config::parts));
     advice.extend(on_timestamps(configs, &copied));
     for why in copied.refused {
-        advice.push(Advice::changes(why, "the mirror does without this config"));
+        advice.push(Advice::changes(why, "the mirror will not have this config"));
     }
     let old_format_config = old_format_config(configs, formats);
     advice.extend(on_formats(old_format_config, formats));

@@ -198,8 +198,8 @@ impl Assessment {
             self.add("cluster", Advice::blocks(message, "use several clusters"));
         }
         if log_directories > 1 {
-            let message = format!("they have up to {log_directories} log folders");
-            self.add("brokers", Advice::changes(message, "see docs/several-disks.md"));
+            let message = format!("they have up to {log_directories} log directories");
+            self.add("brokers", Advice::changes(message, "see docs/disks.md"));
         }
         self.estimate_copy();
         self.check_retention();
