@@ -4,12 +4,15 @@
 
 #![expect(clippy::unwrap_used, reason = "writing to a String cannot fail")]
 
-use std::{fmt::Write as _, fs, path::Path};
+use std::{collections::BTreeMap, fmt::Write as _, fs, path::Path};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Arg, Command, CommandFactory as _, Parser as _};
 use walrus_testing::docs;
 use walrusctl::cli::Args;
+
+/// A flag that means the same in this number of commands is described once, at the top.
+const COMMON_COMMANDS_MIN: usize = 4;
 
 /// Text for a cell of a table in Markdown.
 fn cell(text: &str) -> String {
@@ -29,29 +32,47 @@ fn name(arg: &Arg) -> String {
     }
 }
 
-fn table(out: &mut String, args: &[&Arg]) {
-    if args.is_empty() {
-        return;
+/// The row of an argument in a table.
+fn row(arg: &Arg) -> String {
+    let help = arg.get_help().map(ToString::to_string).unwrap_or_default();
+    // Some defaults depend on the environment or the cluster, so that only the help names them.
+    let (help, stated) = help.split_once(" [default: ").unwrap_or((&help, ""));
+    let possible = arg.get_possible_values();
+    let words = possible.iter().filter(|value| !value.is_hide_set());
+    let words: Vec<String> = words.map(|value| format!("`{}`", value.get_name())).collect();
+    let is_choice = arg.get_action().takes_values() && !words.is_empty();
+    let words = if is_choice { format!(": {}", words.join(", ")) } else { String::new() };
+    let defaults = if arg.get_action().takes_values() { arg.get_default_values() } else { &[] };
+    let defaults: Vec<String> =
+        defaults.iter().map(|value| format!("`{}`", value.to_string_lossy())).collect();
+    let name = name(arg).replace('|', "\\|");
+    let help = cell(help);
+    let default = defaults.join(", ");
+    let default = format!("{default}{}", cell(stated.trim_end_matches(']')));
+    format!("| {name} | {help}{words} | {default} |\n")
+}
+
+fn table(out: &mut String, rows: &[String]) {
+    if !rows.is_empty() {
+        out.push_str("\n| Argument | Meaning | Default |\n|---|---|---|\n");
+        out.push_str(&rows.concat());
     }
-    out.push_str("\n| Argument | Meaning | Default |\n|---|---|---|\n");
-    for arg in args {
-        let help = arg.get_help().map(ToString::to_string).unwrap_or_default();
-        // Some defaults depend on the environment or the cluster, so that only the help names them.
-        let (help, stated) = help.split_once(" [default: ").unwrap_or((&help, ""));
-        let possible = arg.get_possible_values();
-        let words = possible.iter().filter(|value| !value.is_hide_set());
-        let words: Vec<String> = words.map(|value| format!("`{}`", value.get_name())).collect();
-        let is_choice = arg.get_action().takes_values() && !words.is_empty();
-        let words = if is_choice { format!(": {}", words.join(", ")) } else { String::new() };
-        let defaults = if arg.get_action().takes_values() { arg.get_default_values() } else { &[] };
-        let defaults: Vec<String> =
-            defaults.iter().map(|value| format!("`{}`", value.to_string_lossy())).collect();
-        let name = name(arg).replace('|', "\\|");
-        let help = cell(help);
-        let default = defaults.join(", ");
-        let default = format!("{default}{}", cell(stated.trim_end_matches(']')));
-        writeln!(out, "| {name} | {help}{words} | {default} |").unwrap();
+}
+
+/// The rows that many commands have in common. A flag has at most one, so that its name finds it.
+fn common_rows(commands: &[(String, &Command)]) -> Vec<String> {
+    let mut flags = BTreeMap::<&str, BTreeMap<String, usize>>::new();
+    for arg in commands.iter().flat_map(|(_, command)| own(command)) {
+        if let Some(long) = arg.get_long() {
+            *flags.entry(long).or_default().entry(row(arg)).or_default() += 1;
+        }
     }
+    flags
+        .into_values()
+        .filter_map(|rows| rows.into_iter().max_by_key(|(_, count)| *count))
+        .filter(|(_, count)| *count >= COMMON_COMMANDS_MIN)
+        .map(|(text, _)| text)
+        .collect()
 }
 
 /// The arguments of one command, without those that every command has.
@@ -76,7 +97,7 @@ fn walk<'a>(command: &'a Command, path: &str, found: &mut Vec<(String, &'a Comma
     }
 }
 
-fn section(out: &mut String, path: &str, command: &Command) {
+fn section(out: &mut String, path: &str, command: &Command, common: &[String]) {
     let level = if path.split(' ').count() > 2 { "###" } else { "##" };
     writeln!(out, "\n{level} {path}\n").unwrap();
     let about = command.get_long_about().or_else(|| command.get_about());
@@ -87,8 +108,16 @@ fn section(out: &mut String, path: &str, command: &Command) {
         let usage = usage.trim_start_matches("Usage: ");
         writeln!(out, "\n```text\n{usage}\n```").unwrap();
     }
-    table(out, &own(command));
+    let (shared, special): (Vec<&Arg>, Vec<&Arg>) =
+        own(command).into_iter().partition(|arg| common.contains(&row(arg)));
+    let rows: Vec<String> = special.into_iter().map(row).collect();
+    table(out, &rows);
+    let flags: Vec<&str> = shared.into_iter().filter_map(Arg::get_long).collect();
+    if !flags.is_empty() {
+        writeln!(out, "\n[Common flags](#common-flags): `--{}`", flags.join("`, `--")).unwrap();
+    }
     let help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
+    let help = help.replace("Examples:\n", "").replace("Example:\n", "");
     if !help.is_empty() {
         writeln!(out, "\n```text\n{}\n```", help.trim_end()).unwrap();
     }
@@ -105,12 +134,16 @@ fn walrusctl() -> Command {
 fn the_docs_have_every_command_and_flag() {
     let all = walrusctl();
     let mut out = "## Arguments of every command\n".to_owned();
-    let global: Vec<&Arg> = all.get_arguments().filter(|arg| arg.is_global_set()).collect();
+    let global: Vec<String> =
+        all.get_arguments().filter(|arg| arg.is_global_set()).map(row).collect();
     table(&mut out, &global);
     let mut commands = Vec::new();
     walk(&all, "walrusctl", &mut commands);
+    let common = common_rows(&commands);
+    out.push_str("\n## Common flags\n\nEach command below lists which of these flags it takes.\n");
+    table(&mut out, &common);
     for (path, command) in commands {
-        section(&mut out, &path, command);
+        section(&mut out, &path, command, &common);
     }
     docs::check("walrusctl-reference.md", &[("commands", out)]);
 }
@@ -179,7 +212,7 @@ fn check(script: &str, place: &str) -> Result<usize> {
     Ok(checked)
 }
 
-/// The text of the blocks of a page that a shell runs.
+/// The text of the `sh` blocks of a page. The commands of `console` blocks are run by another test.
 fn scripts(page: &str) -> String {
     let mut scripts = String::new();
     let mut is_script = false;
@@ -229,6 +262,6 @@ fn every_command_on_a_page_of_the_manual_is_accepted() -> Result<()> {
         let name = path.file_name().map(Path::new).context("a page has a name")?;
         checked += check(&scripts(&page), &name.display().to_string())?;
     }
-    ensure!(checked > 30, "only {checked} commands were found");
+    ensure!(checked > 5, "only {checked} commands were found");
     Ok(())
 }
