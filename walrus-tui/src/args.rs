@@ -18,7 +18,7 @@ use crate::{app::past::Speed, input::keymap::Key, screen::Screen};
         walrus-tui --endpoint n1:7071 --endpoint n2:7071\n  \
         walrus-tui --context prod-eu --record bad-night.rec\n  \
         walrus-tui replay bad-night.rec --speed 4    space pauses, [ ] step, t goes to a time\n  \
-        walrus-tui --at 03:12                        last night, although nobody recorded\n  \
+        walrus-tui --at 03:12                        show last night, without a recording\n  \
         walrus-tui --web                             serve the console to a browser, and print its URL\n  \
         walrus-tui --demo                            show a simulated cluster\n  \
         walrus-tui --once --screen leases -o json    for scripts\n\n\
@@ -28,7 +28,7 @@ use crate::{app::past::Speed, input::keymap::Key, screen::Screen};
         WALRUS_CONTEXT    the context, if WALRUS_ENDPOINTS is not set either\n  \
         WALRUS_TLS_DIR    as --tls-dir\n  \
         WALRUS_TOKEN      a token of walrusctl token create, to log in with\n  \
-        XDG_CONFIG_HOME   folder of walrus/config.toml, which has the contexts [default: \
+        XDG_CONFIG_HOME   directory of walrus/config.toml, which has the contexts [default: \
         ~/.config]\n  \
         VISUAL, EDITOR    the editor of the key e [default: vi]\n  \
         NO_COLOR          no colours"
@@ -40,7 +40,7 @@ pub struct Args {
     /// Use the cluster of this context
     #[arg(long, value_name = "NAME", conflicts_with_all = ["endpoint", "demo"])]
     pub context: Option<String>,
-    /// Folder of walrusctl tls init: connect with TLS, as its administrator
+    /// Connect with TLS as the administrator, using this directory from walrusctl tls init
     #[arg(long, value_name = "DIR", conflicts_with = "demo")]
     pub tls_dir: Option<String>,
     /// Show a simulated cluster, without any connection
@@ -58,8 +58,8 @@ pub struct Args {
     /// Record the cluster to a new file; walrus-tui replay plays it
     #[arg(long, value_name = "FILE")]
     pub record: Option<PathBuf>,
-    /// Show a time of the last day, from the samples of the nodes: 03:12 (UTC), 03:12+01:00, or 2h
-    /// for two hours ago
+    /// Show the cluster at a time in the last 24 hours: 03:12 (UTC), 03:12+01:00, or 2h for two
+    /// hours ago
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, conflicts_with_all = ["demo", "record", "cast"], value_parser = units::past_flag)]
     pub at: Option<walrus_types::TimestampMs>,
     /// Length of a cast of the simulated cluster
@@ -133,12 +133,12 @@ pub struct Web {
     /// Private key of that certificate
     #[arg(long, global = true, value_name = "FILE", requires = "web_certificate")]
     pub web_key: Option<PathBuf>,
-    /// A further name under which browsers reach the console, besides addresses, localhost and the
-    /// names in the certificate; may be repeated
+    /// Additional host name of the console; may be repeated. IP addresses, localhost and the names
+    /// in the certificate always work
     #[arg(long, global = true, value_name = "NAME", requires = "web", value_parser = host_name)]
     pub web_host: Vec<String>,
-    /// Use the token in the URL on any address, and no login. Whoever has it gets the permissions
-    /// of this program. For a container whose port is published on loopback
+    /// Accept the token in the URL instead of a login, on any address. Anyone with the token gets
+    /// the permissions of this program. Meant for a container whose port is published on loopback
     #[arg(long, global = true, requires = "web")]
     pub web_allow_token: bool,
 }
@@ -150,9 +150,9 @@ pub enum Command {
     Replay(Replay),
     /// Write the table of keys, with the keys of the configuration file
     Keys,
-    /// Write the man page to standard output, or to a folder
+    /// Write the man page to standard output, or to a directory
     Man {
-        /// Folder for the man pages
+        /// Directory for the man pages
         #[arg(long)]
         dir: Option<PathBuf>,
     },

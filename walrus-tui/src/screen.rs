@@ -31,7 +31,7 @@ pub enum Screen {
     Gc,
     /// Client connections
     Clients,
-    /// Certificates, refused logins and requests, users
+    /// Certificates, rejected logins and requests, users
     #[value(alias = "users")]
     Security,
     /// Mirrors of other clusters, with their lag
@@ -40,7 +40,7 @@ pub enum Screen {
     Segments,
     /// Subjects of the schema registry
     Schemas,
-    /// Errors that clients have got
+    /// Errors that clients received
     Rejections,
     /// Who may do what
     Acls,

@@ -64,7 +64,7 @@ pub(super) fn state(entry: &NodeEntry) -> (Level, &'static str) {
         _ => Level::Warn,
     };
     let state = match &entry.silent {
-        Some(_) if node.state.serves() => "no answer",
+        Some(_) if node.state.serves() => "no response",
         _ => change::state(node),
     };
     (level, state)
@@ -145,7 +145,7 @@ fn own_facts(stats: &NodeStats) -> Vec<Line> {
         |disk| format!("{} free", of(disk.free_bytes, disk.total_bytes)),
     );
     let disk = if store.disk_full {
-        Cell::state(Level::Error, format!("{free}, APPENDS REFUSED"))
+        Cell::state(Level::Error, format!("{free}, APPENDS REJECTED"))
     } else {
         Cell::from(free)
     };

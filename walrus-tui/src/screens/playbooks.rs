@@ -140,7 +140,7 @@ fn facts(run: &PlaybookRun, now: TimestampMs) -> Vec<Line> {
     let [acked, read, refused, unknown] =
         [total.acked, total.read, total.refused, total.unknown].map(text::amount);
     let pause = text::span(total.pause_ms);
-    let records = format!("{acked} acked, {read} read, {refused} refused, {unknown} unknown");
+    let records = format!("{acked} acked, {read} read, {refused} rejected, {unknown} unknown");
     let ended = run.ended_at_ms.map(|at| format!(" to {}", text::clock(at))).unwrap_or_default();
     lines.extend([
         Line::fact("records", format!("{records}; longest pause {pause}")),

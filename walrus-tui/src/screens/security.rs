@@ -32,7 +32,7 @@ const NODES: &[Column] = &[
 const USERS: &[Column] = &[rest("USER", 12, 0), words("PASSWORD", 28, 1), words("ADMIN API", 9, 0)];
 
 pub(super) fn page<'a>(app: &'a App, snapshot: &'a Snapshot) -> Page<'a> {
-    let nodes = each_node(app, snapshot, "Refused since the start of each node", NODES, node);
+    let nodes = each_node(app, snapshot, "Rejected since the start of each node", NODES, node);
     let users = match app.model.users.as_ref().and_then(Fetched::known) {
         Some(users) => {
             let row = |(at, _)| users.items.get(at).map(user);
