@@ -1,8 +1,9 @@
 # docs/kubernetes.md explains these values. Unknown keys are rejected.
 
-# Nodes. The first three found the cluster together; further ones join it. 0 only stops them all.
+# Number of nodes. The first three create the cluster, and the others join it.
+# 0 stops all nodes without removing them.
 replicas: 3
-# To lower replicas, name the nodes that go: [3, 4] for a change from five to three.
+# To lower replicas, list the nodes to remove: [3, 4] for a change from five to three.
 removeNodes: []
 
 image:
@@ -13,14 +14,15 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# The file of walrusd, as `walrusd config keys` lists it. The nodes restart one by one for a change.
+# Settings of walrusd; `walrusd config keys` lists them. A change restarts the nodes one by one.
 settings:
   node:
     # A node that stops has this long to hand its partitions over.
     stop-ms: 30s
-# More than node.stop-ms: then Kubernetes kills the node.
+# Kubernetes kills a stopping node after this time. Keep it longer than node.stop-ms.
 terminationGracePeriodSeconds: 60
-# Before that, a pod that the cluster needs goes on serving for up to this time. 0: it stops at once.
+# If the cluster needs a pod, the pod continues to serve for up to this time before it begins to stop.
+# With 0 the pod stops at once.
 stopGateSeconds: 86400
 
 # Topics, users, ACLs, quotas and dynamic settings: the file of `walrusctl apply`.
@@ -28,16 +30,16 @@ definition: {}
 # The secret with the password of each user: {alice: {secret: alice, key: password}}.
 passwords: {}
 apply:
-  # Also delete what the definition lacks, in the sections that it has.
+  # Also delete objects that are not in the definition, but only in sections that it contains.
   prune: false
-  # A plan that deletes something fails, and prints the text for this value.
+  # A plan that deletes something fails and prints a confirmation text. Put that text here.
   confirm: ""
 
 # TLS on every port; without certificates nothing is encrypted. Choose one of three sources.
 tls:
   # 1. A secret with the files of `walrusctl tls issue node`.
   secret: ""
-  # 2. Two secrets with tls.crt, tls.key and ca.crt: what clients see, and what other nodes see.
+  # 2. Two secrets with tls.crt, tls.key and ca.crt: server for clients, peer for other nodes.
   server: ""
   peer: ""
   # 3. An issuer of cert-manager, like {name: company, kind: ClusterIssuer}, and further names for
@@ -45,11 +47,11 @@ tls:
   issuer: {}
   hosts: []
   # A secret with an administrator's tls.crt and tls.key, for walrusctl in the pods and the Jobs.
-  # An issuer makes it.
+  # With tls.issuer, this secret is created for you.
   admin: ""
   # optional: also accept connections without TLS, while a running cluster is secured.
   mode: required
-# How clients log in: scram, plain, or both as "scram,plain". Nobody has to, if empty.
+# How clients log in: scram, plain, or both as "scram,plain". If empty, no login is needed.
 login: ""
 
 # A volume for each node. It stays when the node or the release is deleted.
@@ -58,23 +60,25 @@ storage:
   # The cluster's default class, if empty.
   className: ""
 
-# The name that clients in Kubernetes get for node 0. service: walrus-0.NAMESPACE.svc, whose address
-# never changes. pod: walrus-0.walrus-nodes.NAMESPACE.svc. If empty, it is pod with tls.secret or
-# tls.server, whose certificate may lack the other names, and else service.
+# The host name that each node advertises to clients in Kubernetes. For node 0:
+#   service: walrus-0.NAMESPACE.svc, whose address never changes
+#   pod:     walrus-0.walrus-nodes.NAMESPACE.svc
+# Empty means service. With tls.secret or tls.server, empty means pod, because your certificate may
+# lack the service names.
 advertise: ""
 
 # Clients outside of Kubernetes. In host and annotations, {node} is a node's number or "bootstrap".
 outside:
   # NodePort or LoadBalancer.
   type: NodePort
-  # NodePort: a name that leads to the machines. LoadBalancer: like kafka-{node}.example.org.
+  # NodePort: a host name of the Kubernetes machines. LoadBalancer: like kafka-{node}.example.org.
   host: ""
   annotations: {}
-  # NodePort: node 0 has firstPort, node 1 the next one; there can be ten. bootstrapPort, if it is
-  # not 0, leads to any node.
+  # NodePort: node 0 has firstPort, node 1 the next one; ten nodes at most. bootstrapPort, if it
+  # is not 0, connects to any node.
   firstPort: 31090
   bootstrapPort: 0
-  # LoadBalancer: the port of each, and the networks that may connect.
+  # LoadBalancer: the port of each load balancer, and the networks that may connect.
   port: 9094
   sourceRanges: []
 
@@ -100,7 +104,7 @@ resources:
   limits:
     memory: 2Gi
 
-# hard: never two nodes on one machine. soft: only where there is no other way.
+# hard: never two nodes on one machine. soft: share a machine only if necessary.
 antiAffinity: soft
 # hard: nodes are spread evenly over the zones, and none starts without a rack. soft: where possible.
 zones: soft
@@ -119,7 +123,7 @@ openShift: false
 # Fields that replace those of the pods' security context.
 podSecurityContext: {}
 
-# For the bucket and for oauth.ca, in the forms of a pod: variables, secrets with variables, and files.
+# For the bucket and for oauth.ca, as in a pod spec: variables, secrets with variables, and files.
 env: []
 envFrom: []
 volumes: []
@@ -134,7 +138,7 @@ updateStrategy: RollingUpdate
 # policies.
 networkPolicy: true
 
-# With replicas 0: nodes that get a pod with their volume and without walrusd, for walrusd recover.
+# With replicas 0: nodes that get an idle pod with their volume, in which to run walrusd recover.
 maintenance: []
 # The nodes that a node with an empty volume asks for its cluster. The first three, if empty.
 peers: []

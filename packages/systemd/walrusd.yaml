@@ -1,30 +1,30 @@
 # Settings of walrusd. Remove the # of a line like `#port: 9091` to change that setting.
 #
-#   walrusd config print --config /etc/walrus/walrusd.yaml    what would be in force
-#   walrusd config keys                                       every setting and its bounds
+#   walrusd config print --config /etc/walrus/walrusd.yaml    show the resulting values
+#   walrusd config keys                                       list every setting and its range
 #   systemctl restart walrusd                                 use the changed file
 #
 # `systemctl reload walrusd` is enough for client.connections-max, client.connections-per-ip-max,
 # client.idle-ms, log.filter and node.stop-ms.
 
 node:
-  # The node's number in its cluster, Kafka's broker id. Each node has another one.
+  # The node's number in its cluster, Kafka's broker id. It must be unique.
   #id: 1
-  # systemd lets walrusd write to this folder only. For another one see /usr/share/doc/walrus/README.Debian
+  # systemd lets walrusd write to this directory only. To use another, see /usr/share/doc/walrus/README.Debian
   data-dir: /var/lib/walrus
   # Rack or zone: replicas are placed in different ones.
   #rack: zone-a
 
-# How an empty node finds its cluster. Without these it founds a cluster of one.
+# How an empty node finds its cluster. Without these settings it creates a cluster of one.
 cluster:
-  # The same list on each of the nodes that form the cluster: their peer ports.
+  # The peer addresses of the nodes that form the cluster. Use the same list on each node.
   #peers: [node1.example.org:6001, node2.example.org:6001, node3.example.org:6001]
   # A node that is added later can use `join` in place of `peers`:
   # join: node1.example.org:6001
 
 # Certificates and logins. Until both are set, leave the ports below closed to other machines.
 security:
-  # Files of `walrusctl tls issue node`, which the user walrus can read.
+  # The directory from `walrusctl tls issue node`. The user walrus must be able to read it.
   #tls-dir: /etc/walrus/tls
   # How clients prove who they are.
   #login: scram
@@ -68,5 +68,5 @@ topics:
 storage:
   # The write-ahead log, reserved on the disk.
   #wal-ring-bytes: 512MiB
-  # Free space that producers never get.
+  # Producers are rejected when the free disk space falls below this.
   #disk-reserve-bytes: 256MiB
