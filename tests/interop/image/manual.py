@@ -1,11 +1,12 @@
-"""The examples of docs/kafka-image.md are run here, or are parts of the files that other cases run."""
+"""The image's examples in docs/tests.md are run here, or are parts of the files that other cases run."""
 
 import re
 
 from engine import HERE, Engine
 from projects import expect, with_walrus, write
 
-PAGE = HERE.parents[2] / "docs/kafka-image.md"
+PAGE = HERE.parents[2] / "docs/tests.md"
+HEADING = "\n## The image that replaces Kafka's\n"
 SOURCES = {"java": "java/Example.java", "python": "python/example.py", "go": "go/main.go", "js": "js/example.js"}
 
 
@@ -13,11 +14,17 @@ def lines_of(text: str) -> str:
     return "\n".join(line.strip() for line in text.splitlines())
 
 
+def blocks() -> list[tuple[str, str]]:
+    """The info string and the text of each block in the image's section, which ends the page."""
+    _, section = PAGE.read_text().split(HEADING)
+    return re.findall(r"^```(.+?)\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
+
+
 def examples_are_tested(engine: Engine) -> None:
     tested = {language: (HERE / path).read_text() for language, path in SOURCES.items()}
     tested["yaml"] = "".join(with_walrus(file) for file in sorted((HERE / "compose").iterdir()))
     printed = ""
-    for language, text in re.findall(r"^```(.+?)\n(.*?)^```", PAGE.read_text(), re.MULTILINE | re.DOTALL):
+    for language, text in blocks():
         if language == "sh docker":
             # One example fails on purpose, so the output that follows each is what is checked.
             printed = engine.run(["sh", "-c", f"exec 2>&1\n{text}"], check=False).stdout
