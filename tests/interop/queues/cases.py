@@ -62,8 +62,9 @@ def compare(scene, name, work):
 def example(scene):
     """The commands and the two workers of the manual."""
     page, (_, bench) = (brokers.ROOT / "docs/queues.md").read_text(), scene.start()
-    commands, python, program = re.findall(r"```(?:sh yours|python|java)\n(.*?)```",
-                                           page.replace("127.0.0.1:9091", bench.bootstrap), re.S)[:3]
+    sample, python, program = re.findall(r"```(?:console|python|java)\n(.*?)```",
+                                         page.replace("127.0.0.1:9091", bench.bootstrap), re.S)[:3]
+    commands = "\n".join(re.findall(r"^\$ ((?:.*\\\n)*.*)", sample, re.M))
     env = {"PATH": f"{brokers.walrusctl_program().parent}:/usr/bin:/bin", "WALRUS_ENDPOINTS": scene.walrus.nodes[1].admin}
     subprocess.run(["sh", "-ec", commands], env=env, check=True, capture_output=True)
     (bench.folder / "Worker.java").write_text(program)
