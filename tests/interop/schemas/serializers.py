@@ -35,8 +35,17 @@ SCHEMAS = {
 
 
 def example(folder):
-    """The first program and the first commands of the manual."""
-    program, commands = re.findall(r"```(?:python|sh yours)\n(.*?)```", (brokers.ROOT / "docs/schemas.md").read_text(), re.S)
+    """The program of the manual, and walrusctl with the record and the schema that it writes."""
+    [program] = re.findall(r"```python\n(.*?)```", (brokers.ROOT / "docs/schemas.md").read_text(), re.S)
+    commands = """
+        walrusctl consume orders
+        echo '{"item":"jam","amount":200}' | walrusctl produce orders --schema orders-value
+        walrusctl consume orders --where '@.amount > 100'
+        walrusctl schema get orders-value > order.avsc
+        walrusctl schema check orders-value --file order.avsc
+        walrusctl schema register orders-value --file order.avsc
+        walrusctl schema diff orders-value
+    """
     with alone(folder) as node:
         program = program.replace("http://127.0.0.1:8081", node.url).replace("127.0.0.1:9091", node.bootstrap)
         subprocess.run([sys.executable, "-c", program], check=True, timeout=60)
