@@ -14,7 +14,10 @@ tests:
         alertname: WalrusFailed
         exp_alerts:
           - exp_labels: {job: walrus, severity: critical}
-            exp_annotations: {summary: "Some clients cannot write or read", next: "walrusctl cluster health"}
+            exp_annotations:
+              summary: "Some clients cannot write or read"
+              next: "walrusctl cluster health"
+              runbook: docs/runbooks.md#walrusfailed
   - interval: 1m
     input_series:
       - series: 'walrus_health_finding{job="walrus",code="node_fenced",subject="n3",severity="warning"}'
@@ -29,7 +32,10 @@ tests:
         alertname: WalrusFinding
         exp_alerts:
           - exp_labels: {job: walrus, severity: warning, code: node_fenced, subject: n3}
-            exp_annotations: {summary: "n3: node_fenced", next: "walrusctl cluster health"}
+            exp_annotations:
+              summary: "n3: node_fenced"
+              next: "walrusctl cluster health"
+              runbook: docs/runbooks.md#walrusfinding
   - interval: 1m
     input_series:
       - series: 'walrus_health_trouble{job="walrus",code="group_stuck",subject="g",severity="warning"}'
@@ -40,7 +46,10 @@ tests:
         alertname: WalrusTrouble
         exp_alerts:
           - exp_labels: {job: walrus, severity: warning, code: group_stuck, subject: g}
-            exp_annotations: {summary: "g: group_stuck", next: "walrusctl why"}
+            exp_annotations:
+              summary: "g: group_stuck"
+              next: "walrusctl why"
+              runbook: docs/runbooks.md#walrustrouble
   - interval: 1m
     input_series:
       - series: 'up{job="walrus",instance="a"}'
@@ -51,7 +60,10 @@ tests:
         alertname: WalrusNodeDown
         exp_alerts:
           - exp_labels: {job: walrus, severity: warning, instance: a}
-            exp_annotations: {summary: "a does not respond", next: "check that walrusd runs there"}
+            exp_annotations:
+              summary: "a does not respond"
+              next: "check that walrusd runs there"
+              runbook: docs/runbooks.md#walrusnodedown
   - interval: 1m
     input_series:
       - series: 'up{job="walrus",instance="a"}'
@@ -64,7 +76,10 @@ tests:
         alertname: WalrusNoVerdict
         exp_alerts:
           - exp_labels: {job: walrus, severity: critical}
-            exp_annotations: {summary: "No node reports a verdict: all are down, or wait for each other", next: "start the nodes, and read their logs"}
+            exp_annotations:
+              summary: "No node reports a verdict: all nodes are down, or wait for each other"
+              next: "start the nodes, and read their logs"
+              runbook: docs/runbooks.md#walrusnoverdict
   - interval: 1m
     input_series:
       - series: 'walrus_state{job="walrus",instance="a",state="ready"}'
@@ -75,7 +90,10 @@ tests:
         alertname: WalrusNodeNotReady
         exp_alerts:
           - exp_labels: {job: walrus, severity: warning, instance: a}
-            exp_annotations: {summary: "a serves no clients", next: "walrusctl why node NODE"}
+            exp_annotations:
+              summary: "a serves no clients"
+              next: "walrusctl why node NODE"
+              runbook: docs/runbooks.md#walrusnodenotready
   - interval: 1m
     input_series:
       - series: 'walrus_disk_free_bytes{job="walrus",instance="a"}'
@@ -88,7 +106,10 @@ tests:
         alertname: WalrusDiskFullSoon
         exp_alerts:
           - exp_labels: {job: walrus, severity: warning, instance: a}
-            exp_annotations: {summary: "The disk of a is full within four hours", next: "give it more space, or shorten a retention"}
+            exp_annotations:
+              summary: "The disk of a will be full within four hours"
+              next: "give the disk more space, or shorten a retention"
+              runbook: docs/runbooks.md#walrusdiskfullsoon
   - interval: 1m
     input_series:
       - series: 'walrus_group_retention_risk_seconds{job="walrus",group="g"}'
@@ -99,7 +120,10 @@ tests:
         alertname: WalrusGroupLosesRecords
         exp_alerts:
           - exp_labels: {job: walrus, severity: critical, group: g}
-            exp_annotations: {summary: "Retention deletes records that g has not read", next: "walrusctl why group NAME"}
+            exp_annotations:
+              summary: "Within an hour, retention deletes records that g has not read"
+              next: "walrusctl why group NAME"
+              runbook: docs/runbooks.md#walrusgrouplosesrecords
   - interval: 1m
     input_series:
       - series: 'walrus_last_stable_offset_age_seconds{job="walrus",instance="a"}'
@@ -110,4 +134,7 @@ tests:
         alertname: WalrusTransactionOpen
         exp_alerts:
           - exp_labels: {job: walrus, severity: warning, instance: a}
-            exp_annotations: {summary: "A transaction holds consumers back at a", next: "walrusctl txn list"}
+            exp_annotations:
+              summary: "A transaction holds consumers back at a"
+              next: "walrusctl txn list"
+              runbook: docs/runbooks.md#walrustransactionopen
