@@ -1,7 +1,8 @@
 //! Finds out from other nodes that this one was removed.
 //!
-//! Its own metadata may never say so. Nodes that `walrusd recover` has given up can form their old
-//! quorum again, and would serve clients beside the recovered cluster.
+//! Its own metadata may never say so. The quorum does not wait for a slow node before it expels
+//! that node. And nodes that `walrusd recover` has given up can form their old quorum again, and
+//! would serve clients beside the recovered cluster.
 
 use std::time::Duration;
 
@@ -29,19 +30,15 @@ pub(crate) async fn ask(
 }
 
 /// Asks the nodes that seem to be down, or all while there is no controller, until one says so.
-pub(crate) async fn wait(
-    raft: &MetadataNode,
-    peers: &Peers,
-    is_cut_off: impl Fn() -> bool,
-) -> BootstrapError {
+pub(crate) async fn wait(raft: &MetadataNode, peers: &Peers, is_cut_off: impl Fn() -> bool) {
     loop {
         sleep(ASK_EVERY).await;
         let metadata = raft.state();
         let all = is_cut_off();
         let is_down =
             |peer: &RaftPeer| metadata.node(peer.node).is_some_and(|node| !node.state.serves());
-        if let Some(why) = ask(raft, peers, |peer| all || is_down(peer)).await {
-            return why;
+        if ask(raft, peers, |peer| all || is_down(peer)).await.is_some() {
+            return;
         }
     }
 }

@@ -97,7 +97,14 @@ impl Running {
                 ending = leave(&operator.broker, &health, patience / 2).await;
             }
             Ending::Disks(why) => step_back(&operator.broker, &health, why).await,
-            Ending::Fenced => health.starting("restarting with a new broker epoch"),
+            Ending::Fenced => {
+                fail_waiting_requests(&operator.broker);
+                health.starting("restarting with a new broker epoch");
+            }
+            Ending::Removed => {
+                fail_waiting_requests(&operator.broker);
+                health.drain();
+            }
             Ending::Failed(why) => {
                 exit_on_next_signal(&operator.broker)?;
                 report_failure(&health, why);
@@ -139,16 +146,23 @@ async fn finish(
     data_dir: DataDir,
     health: &Health,
 ) -> Result<Ended> {
-    let me = &operator.broker.identity;
-    let gone =
-        format!("{} was removed from the cluster\n  next: switch it off; {REMOVED_NEXT}", me.node);
-    let is_removed = operator.broker.metadata().disk_is_removed(me.storage);
+    let me = operator.broker.identity;
+    // A node that finds its removal in the metadata is fenced first. A new broker epoch would be
+    // rejected too, after a search for other nodes.
+    let knows_removal = operator.broker.metadata().disk_is_removed(me.storage);
+    let ending = match ending {
+        Ending::Fenced if knows_removal => Ending::Removed,
+        other => other,
+    };
     match ending {
         Ending::Failed(why) => Err(anyhow::anyhow!("{why}")),
-        // A new broker epoch would be rejected too, after a search for other nodes.
-        Ending::Fenced if is_removed => {
+        Ending::Removed => {
             close(operator, data_dir, health, Ended::Fenced).await?;
-            Err(anyhow::anyhow!("{gone}"))
+            Err(anyhow::anyhow!(
+                "{} was removed from the cluster, by an operator or by walrusd recover\n  \
+                 next: switch it off; {REMOVED_NEXT}",
+                me.node
+            ))
         }
         Ending::Asked => close(operator, data_dir, health, Ended::Asked).await,
         Ending::Fenced | Ending::Disks(_) => close(operator, data_dir, health, Ended::Fenced).await,
@@ -195,8 +209,16 @@ async fn step_back(broker: &Arc<Broker>, health: &Health, why: &str) {
     health.starting("restarting with other disks");
     hand_over(broker, HAND_OVER_MAX).await;
     broker.lease.set_fenced("a change of its disks");
+    fail_waiting_requests(broker);
+}
+
+/// Nothing of this broker epoch can be committed any more. Requests that wait for a commit would
+/// only delay the end.
+fn fail_waiting_requests(broker: &Broker) {
     let now = broker.clock.uptime();
-    broker.partitions().all().iter().for_each(|partition| partition.fail_waiting(now));
+    for partition in broker.partitions().all().iter() {
+        partition.fail_waiting(now);
+    }
 }
 
 /// Why a node stops serving.
@@ -204,6 +226,8 @@ enum Ending {
     Asked,
     /// Its broker epoch was fenced.
     Fenced,
+    /// It is no longer a member of the cluster.
+    Removed,
     /// It has to open other disks than it has open.
     Disks(String),
     Failed(String),
@@ -261,15 +285,9 @@ async fn until_it_ends(
             info!(signal, "stop signal received: draining");
             Ending::Asked
         }
-        () = operator.broker.lease.fenced() => {
-            // Nothing of this broker epoch can be committed any more. Requests that wait for it
-            // would delay the restart.
-            let now = operator.broker.clock.uptime();
-            operator.broker.partitions().all().iter().for_each(|partition| partition.fail_waiting(now));
-            Ending::Fenced
-        }
+        () = operator.broker.lease.fenced() => Ending::Fenced,
         ending = failure(&operator.broker) => ending,
-        why = removed::wait(&operator.broker.raft, &peer_port.peers, is_cut_off) => Ending::Failed(why.to_string()),
+        () = removed::wait(&operator.broker.raft, &peer_port.peers, is_cut_off) => Ending::Removed,
         why = health.failed() => Ending::Failed(why),
         task = tasks.panicked() => Ending::Failed(format!("the task {task:?} panicked")),
         task = peer_port.panicked() => Ending::Failed(format!("the task {task:?} panicked")),

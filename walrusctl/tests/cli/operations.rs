@@ -83,6 +83,29 @@ fn a_removal_is_followed_to_its_end_through_the_node_that_goes() -> Result<()> {
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
+fn a_node_that_has_missed_its_removal_ends_like_one_that_has_seen_it() -> Result<()> {
+    let (_folder, mut cluster) = started(0)?;
+    let leader = controller(&cluster, 1)?;
+    let slow = leader % 3 + 1;
+    cluster.node(slow).freeze()?;
+    eventually("the paused node is fenced", || {
+        let node = done(&cluster, leader, &["node", "get", &slow.to_string()])?;
+        ensure!(node["state"] == "fenced", "{node}");
+        Ok(())
+    })?;
+    let confirm = format!("--confirm={slow}");
+    done(&cluster, leader, &["node", "remove", &slow.to_string(), &confirm, "--wait"])?;
+    cluster.node(slow).thaw()?;
+    let status = cluster.node_mut(slow).ended()?;
+    let log = cluster.node(slow).log();
+    let message = format!("n{slow} was removed from the cluster");
+    ensure!(!status.success() && log.contains(&message), "{log}");
+    ensure!(!log.contains("the node failed"), "{log}");
+    Ok(())
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn a_plan_that_was_looked_at_is_carried_out_once_and_only_as_it_was() -> Result<()> {
     let (_folder, cluster) = started(3)?;
     let plan = done(&cluster, 1, &["node", "drain", "2", "--dry-run"])?;
