@@ -10,8 +10,8 @@ import re
 OMITTED = "..."
 UNIT = r"(?:[KMGT]iB|B|[µunm]s|s|min|m|h|d|k|M|%)"
 VARIABLE = [
-    # UUIDs, and the ids of plans.
-    (r"\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\b[0-9a-f]{12,}\b", "#"),
+    # UUIDs, the ids of plans, and serial numbers.
+    (r"\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\b[0-9a-fA-F]{8,}\b", "#"),
     # The ids of clusters and topics are 22 characters of Base64.
     (r"(?<![\w-])(?=[\w-]*[A-Z])(?=[\w-]*[a-z])[\w-]{22}(?![\w-])", "#"),
     (r"\d+(?:[.,:]\d+)*", "#"),
