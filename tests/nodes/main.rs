@@ -35,7 +35,6 @@ mod keys;
 mod kubernetes;
 mod listeners;
 mod lost_disk;
-mod manual;
 mod open_files;
 mod order;
 mod pins;

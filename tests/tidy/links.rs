@@ -10,7 +10,7 @@ use crate::sources::{self, File, root};
 const RULES: &str = "docs/internals/rules.md";
 
 /// The targets of a page's links, `[text](target)`, without those in code.
-fn links(page: &str) -> Vec<&str> {
+pub(crate) fn links(page: &str) -> Vec<&str> {
     let mut links = Vec::new();
     let mut is_code = false;
     for line in page.lines() {
@@ -76,7 +76,7 @@ fn every_link_of_a_page_leads_to_a_file_and_a_heading_that_are_there() -> Result
 }
 
 #[test]
-fn every_rule_that_a_comment_cites_is_stated_and_the_test_that_guards_it_exists() -> Result<()> {
+fn every_rule_that_a_comment_cites_is_stated() -> Result<()> {
     let page = fs::read_to_string(root().join(RULES))?;
     let rows = page.lines().filter_map(|line| line.strip_prefix("| ")?.split_once(" | "));
     let stated: BTreeSet<&str> = rows.map(|(rule, _)| rule).collect();
@@ -86,18 +86,31 @@ fn every_rule_that_a_comment_cites_is_stated_and_the_test_that_guards_it_exists(
             ensure!(stated.contains(rule), "{path} cites {rule}, which {RULES} lacks");
         }
     }
-    let is_test = |name: &&str| name.matches('_').count() > 2 && !name.starts_with('_');
-    let tests = page.split('`').skip(1).step_by(2).filter(is_test);
-    for test in tests {
-        let function = format!("fn {test}(");
-        let exists = sources.iter().any(|file| file.text.contains(&function));
-        ensure!(exists, "{RULES} names the test {test}, which does not exist");
+    Ok(())
+}
+
+#[test]
+fn every_test_that_guards_a_rule_or_a_guarantee_exists() -> Result<()> {
+    let sources = sources::files(".rs")?;
+    let is_test = |name: &&str| {
+        let is_identifier = name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
+        is_identifier && name.matches('_').count() > 2 && !name.starts_with('_')
+    };
+    for path in [RULES, "docs/guarantees.md"] {
+        let page = fs::read_to_string(root().join(path))?;
+        let tests: Vec<&str> = spans(&page).into_iter().filter(is_test).collect();
+        ensure!(!tests.is_empty(), "{path} names no test");
+        for test in tests {
+            let function = format!("fn {test}(");
+            let exists = sources.iter().any(|file| file.text.contains(&function));
+            ensure!(exists, "{path} names the test {test}, which does not exist");
+        }
     }
     Ok(())
 }
 
 /// What a page writes as code, without the blocks.
-fn spans(page: &str) -> Vec<&str> {
+pub(crate) fn spans(page: &str) -> Vec<&str> {
     let mut is_block = false;
     let lines = page.lines().filter(|line| {
         let is_fence = line.trim_start().starts_with("```");

@@ -7,6 +7,7 @@
 mod features;
 mod imports;
 mod links;
+mod manual;
 mod packing;
 mod sizes;
 mod sources;

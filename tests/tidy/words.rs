@@ -15,12 +15,18 @@ const PRIVATE: &[(&str, &str)] = &[
     ("by now", "already"),
     ("commit offset", "high watermark"),
     ("errand", "request"),
+    ("folder", "directory"),
+    ("folders", "directories"),
+    ("go on", "continue"),
+    ("goes on", "continues"),
     ("heard", "received"),
     ("hears", "receives"),
     ("heirs", "successors"),
     ("incarnation", "broker epoch"),
     ("is no member", "is not a member"),
     ("lately", "recently"),
+    ("mend", "fix"),
+    ("mends", "fixes"),
     ("metadata group", "metadata quorum"),
     ("of late", "recently"),
     ("reign", "controller term"),
@@ -31,7 +37,13 @@ const PRIVATE: &[(&str, &str)] = &[
 ];
 
 /// Texts that keep such a word, as file and word. May only shrink.
-const KEPT: &[(&str, &str)] = &[("examples/rust/client.rs", "so many")];
+const KEPT: &[(&str, &str)] = &[
+    ("examples/rust/client.rs", "so many"),
+    // `bucket: folder` is a released keyword of playbooks.
+    ("crates/soak/playbook/src/language/sections.rs", "folder"),
+    ("crates/soak/runner/src/needs.rs", "folder"),
+    ("docs/playbooks.md", "folder"),
+];
 
 /// What users do not see.
 const INTERNAL: [&str; 5] =
