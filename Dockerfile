@@ -7,7 +7,7 @@
 #
 # docs/containers.md has more: clients elsewhere, upgrades, memory.
 #
-# The target `kafka` takes the place of apache/kafka and confluentinc/cp-kafka: docs/kafka-image.md.
+# The target `kafka` takes the place of apache/kafka and confluentinc/cp-kafka: docs/tests.md.
 #
 # A write-ahead log through io_uring needs a seccomp profile that allows io_uring_setup,
 # io_uring_enter and io_uring_register. Where the container's forbids them, as Docker's default

@@ -34,14 +34,14 @@ const GB: f64 = 1e9;
 
 fn main() {
     let mut args = std::env::args().skip(1);
-    let dir = args.next().expect("give a folder to write to");
+    let dir = args.next().expect("give a directory to write to");
     let seconds: u64 = args.next().map_or(5, |text| text.parse().expect("seconds"));
     let rate: u64 = args.next().map_or(0, |text| text.parse().expect("MiB each second"));
     for segments in [6, 1000] {
         let dir = Path::new(&dir).join(format!("segments-{segments}"));
         let config = StoreConfig::default();
         let (store, _) = Store::open(Arc::new(RealDisk::new(Backend::Auto)), &dir, config)
-            .expect("the folder is usable");
+            .expect("the directory is usable");
         // The files of the WAL are created once, which is not measured.
         let ready = || std::fs::read_dir(dir.join("wal")).map_or(0, Iterator::count);
         while ready() < config.wal.files as usize {
@@ -53,10 +53,10 @@ fn main() {
         store.close().expect("it ends cleanly");
         let begun = Instant::now();
         let (store, opened) = Store::open(Arc::new(RealDisk::new(Backend::Auto)), &dir, config)
-            .expect("the folder is usable");
+            .expect("the directory is usable");
         println!("  opened again in {:?}: {} segments", begun.elapsed(), opened.segments);
         drop(store);
-        std::fs::remove_dir_all(&dir).expect("the folder is ours");
+        std::fs::remove_dir_all(&dir).expect("the directory is ours");
     }
     many(&Path::new(&dir).join("many"));
 }
@@ -68,7 +68,7 @@ fn many(dir: &Path) {
         let begun = Instant::now();
         let disk = Arc::new(RealDisk::new(Backend::Auto));
         let (store, opened) =
-            Store::open(disk, dir, StoreConfig::default()).expect("the folder is usable");
+            Store::open(disk, dir, StoreConfig::default()).expect("the directory is usable");
         println!(
             "  opened in {:?}, the WAL in {:?}: {} segments, {} bytes written again",
             begun.elapsed(),
@@ -111,7 +111,7 @@ fn many(dir: &Path) {
         store.stats().open_files
     );
     drop((handles, store));
-    std::fs::remove_dir_all(dir).expect("the folder is ours");
+    std::fs::remove_dir_all(dir).expect("the directory is ours");
 }
 
 fn append_to_each(handles: &[Arc<Segment>], base: Offset) {

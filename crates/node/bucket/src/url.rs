@@ -72,7 +72,7 @@ impl FromStr for Url {
         });
         let Some((scheme, rest)) = split else {
             return refuse(
-                "use s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or file:///FOLDER",
+                "use s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://CONTAINER/PREFIX or file:///DIRECTORY",
             );
         };
         let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));

@@ -24,14 +24,14 @@ pub struct Identity {
 pub enum IdentityError {
     /// The log was copied from another disk.
     #[error(
-        "the metadata log in this folder was copied from storage {found}, but this is storage {ours}"
+        "the metadata log in this directory was copied from storage {found}, but this is storage {ours}"
     )]
     Storage { ours: StorageId, found: StorageId },
-    #[error("the metadata log in this folder belongs to cluster {found}, not to {ours}")]
+    #[error("the metadata log in this directory belongs to cluster {found}, not to {ours}")]
     Cluster { ours: ClusterId, found: ClusterId },
     /// The directory has a log but no identity file.
     #[error(
-        "this folder has a metadata log but no `identity` file, so the log may belong to another cluster"
+        "this directory has a metadata log but no `identity` file, so the log may belong to another cluster"
     )]
     Unnamed,
     #[error(transparent)]

@@ -1,7 +1,7 @@
 //! Writes the directory of an invented run, and its report: for the picture in the docs, and to
 //! measure how long the report of a long run takes.
 //!
-//! `cargo run -p walrus-report --example made_up -- FOLDER SECONDS [PICTURE.svg]`
+//! `cargo run -p walrus-report --example made_up -- DIRECTORY SECONDS [PICTURE.svg]`
 
 use std::{
     fs::{self, File},
@@ -30,7 +30,7 @@ type Failure = Box<dyn std::error::Error>;
 fn main() -> Result<(), Failure> {
     let mut given = std::env::args().skip(1);
     let (Some(folder), Some(seconds)) = (given.next(), given.next()) else {
-        return Err("usage: made_up FOLDER SECONDS [PICTURE.svg]".into());
+        return Err("usage: made_up DIRECTORY SECONDS [PICTURE.svg]".into());
     };
     let folder = Path::new(&folder);
     let seconds = seconds.parse()?;

@@ -95,7 +95,7 @@ routes! {
         .returns::<api::snapshot::NodeStats>()
     }
     GET "/v1/self/history" Viewer history::list {
-        "The parts of the samples that this node has kept, up to this moment"
+        "Lists the parts of this node's history"
         .returns::<api::history::History>()
     }
     GET "/v1/self/history/{part}" Viewer history::part {
@@ -178,12 +178,12 @@ routes! {
         .returns::<api::node::NodeList>()
     }
     GET "/v1/why" Viewer cluster::why_any {
-        "What is wrong now, or why the thing with a name is as it is"
+        "What is wrong now, or the diagnosis of the named object"
         .query(text("name", "a group, client, topic, partition, node, user or transactional id"))
         .returns::<api::why::Why>()
     }
     GET "/v1/why/{kind}/{name}" Viewer cluster::why {
-        "Why a group, client, topic, partition or node is as it is"
+        "Diagnosis of a group, client, topic, partition or node"
         .returns::<api::why::Why>()
     }
     GET "/v1/topics" Viewer topics::list {
@@ -193,7 +193,7 @@ routes! {
         .returns::<api::topic::TopicList>()
     }
     GET "/v1/topics/{topic}" Viewer topics::one {
-        "The same for one topic, with its partitions"
+        "One topic, with its partitions"
         .returns::<api::topic::TopicStatus>()
     }
     GET "/v1/partitions" Viewer partitions::list {
@@ -223,7 +223,7 @@ routes! {
     }
     // Records are processed again, as after a reset.
     POST "/v1/groups/{group}/redeliver" Admin groups::redeliver {
-        "Has a share group deliver records again: held, delayed or finished ones"
+        "Redelivers held, delayed or finished records of a share group"
         .takes::<api::queue::Redelivery>()
         .returns::<api::queue::Redelivery>()
     }
@@ -256,7 +256,7 @@ routes! {
         .returns::<api::connection::ClientList>()
     }
     GET "/v1/rejections" Viewer clients::rejections {
-        "The errors that clients have got from all nodes, the latest first"
+        "Errors returned to clients by all nodes, newest first"
         .query(text("name", "only those of this client id, user, address, topic, group or transactional id"))
         .returns::<api::rejection::RejectionList>()
     }
@@ -302,7 +302,7 @@ routes! {
         .returns::<api::gc::Resumed>()
     }
     GET "/v1/bucket" Viewer bucket::status {
-        "What the bucket has, and what a loss of all nodes would cost"
+        "Backup status: what would be lost with all nodes"
         .returns::<api::bucket::BucketStatus>()
     }
     POST "/v1/bucket/tasks" Admin bucket::start {
@@ -343,7 +343,7 @@ routes! {
         .returns::<api::definition::SettingList>()
     }
     POST "/v1/edits/plan" Viewer edits::plan {
-        "Says what edits of the definition would do to records and clients; changes nothing"
+        "Previews how edits would affect records and clients; changes nothing"
         .takes::<api::edit::EditRequest>()
         .returns::<api::edit::EditPlan>()
     }

@@ -210,7 +210,9 @@ pub const ENTRIES: &[Entry] = &[
     .broker("compression.zstd.level"),
     validation_switch("confluent.key.schema.validation", |c| &mut c.key_validation.is_switched_on),
     strategy("confluent.key.subject.name.strategy", |c| &mut c.key_validation.strategy),
-    validation_switch("confluent.value.schema.validation", |c| &mut c.value_validation.is_switched_on),
+    validation_switch("confluent.value.schema.validation", |c| {
+        &mut c.value_validation.is_switched_on
+    }),
     strategy("confluent.value.subject.name.strategy", |c| &mut c.value_validation.strategy),
     Entry::new(
         "delete.retention.ms",
@@ -292,7 +294,7 @@ pub const ENTRIES: &[Entry] = &[
         KafkaKind::Long,
         Numbers(&[from(-2)]),
         number(|c| &mut c.local_retention_ms),
-        "With remote.storage.enable: a segment that the bucket has leaves the nodes when its newest \
+        "With remote.storage.enable: an uploaded segment is deleted from the nodes when its newest \
          record is older than this, in milliseconds. -2: retention.ms. -1: no limit.",
     )
     .broker("log.local.retention.ms")
@@ -313,7 +315,7 @@ pub const ENTRIES: &[Entry] = &[
         Numbers(&[from_32(0)]),
         number(|c| &mut c.batch_bytes_max),
         "Largest record batch that is accepted, in bytes after compression. Batches over 33554432 \
-         (32 MiB) are rejected whatever is set here.",
+         (32 MiB) are always rejected.",
     )
     .broker("message.max.bytes")
     .setting("topics.message-bytes-max")
@@ -415,7 +417,9 @@ pub const ENTRIES: &[Entry] = &[
     .broker("log.preallocate"),
     redpanda_switch("redpanda.key.schema.id.validation", |c| &mut c.key_validation.is_redpanda_on),
     redpanda_strategy("redpanda.key.subject.name.strategy", |c| &mut c.key_validation.strategy),
-    redpanda_switch("redpanda.value.schema.id.validation", |c| &mut c.value_validation.is_redpanda_on),
+    redpanda_switch("redpanda.value.schema.id.validation", |c| {
+        &mut c.value_validation.is_redpanda_on
+    }),
     redpanda_strategy("redpanda.value.subject.name.strategy", |c| &mut c.value_validation.strategy),
     Entry::new(
         "remote.copy.lag.bytes",
@@ -438,7 +442,7 @@ pub const ENTRIES: &[Entry] = &[
         KafkaKind::Boolean,
         Boolean,
         Role::Works(Field::Switch(|c| &mut c.copy_disabled)),
-        "Whether new records of the topic stay out of the bucket. What is there can still be read.",
+        "Whether new records of the topic stay out of the bucket. Uploaded records stay readable.",
     ),
     Entry::new(
         "remote.log.delete.on.disable",
