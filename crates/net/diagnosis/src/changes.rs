@@ -8,7 +8,7 @@ use std::{cmp::Ordering, collections::BTreeMap, sync::Arc};
 
 use walrus_admin_api::{
     event::{Event, EventKind, Seen, Severity},
-    finding::whole,
+    finding::{count, whole},
     node::NodeState,
     operation::{Operation, OperationState},
     snapshot::{NodeEntry, PartitionEntry, Snapshot, TopicEntry, unshared},
@@ -146,7 +146,9 @@ pub fn topic(
 ) {
     let (what, text) = match (before, now) {
         (None, Some(1)) => ("made".to_owned(), "created with 1 partition".to_owned()),
-        (None, Some(now)) => ("made".to_owned(), format!("created with {now} partitions")),
+        (None, Some(now)) => {
+            ("made".to_owned(), format!("created with {}", count(now, "partition")))
+        }
         (Some(_), None) => ("deleted".to_owned(), "deleted".to_owned()),
         (Some(before), Some(now)) if before < now => {
             (format!("has/{now}"), format!("partitions increased from {before} to {now}"))

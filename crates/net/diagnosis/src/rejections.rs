@@ -100,7 +100,14 @@ impl<'a> Problem<'a> {
         } else {
             format!("{} times since {}", streak.count, time_of_day(self.began_at()))
         };
-        let cannot = if streak.last_ms > QUIET_MS_MIN { "could not" } else { "cannot" };
+        // Every leader change causes transient errors, and the next attempt usually succeeds.
+        let cannot = if self.latest().class == Class::Transient && !self.persists() {
+            "got a temporary error when trying to"
+        } else if streak.last_ms > QUIET_MS_MIN {
+            "could not"
+        } else {
+            "cannot"
+        };
         let message = format!("{} {cannot} {action}: {why} ({reason}, {when})", self.who());
 
         let user = caller.as_ref().and_then(|caller| caller.user.clone());
@@ -205,6 +212,18 @@ pub(crate) mod tests {
         assert!(!is_trouble(Class::Transient, [500, 20, 0]));
         assert!(is_trouble(Class::Transient, [500, 31, 0]), "this is no failover any more");
         assert!(!is_trouble(Class::Routine, [500, 600, 0]));
+    }
+
+    #[test]
+    fn a_transient_error_is_called_temporary_until_it_persists() {
+        for (streak, expected) in [
+            ([2, 1, 0], "got a temporary error when trying to write to topic images"),
+            ([500, 31, 0], "cannot write to topic images"),
+        ] {
+            let all = [rejection("uploader", Class::Transient, streak)];
+            let message = problems(&all)[0].finding().message;
+            assert!(message.contains(expected), "{message}");
+        }
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Next steps that several findings share.
 //!
 //! These steps never lose data. Where only giving up records would help, they name the missing
-//! nodes, and `docs/health.md` describes what to do if those are lost for good.
+//! nodes, and `docs/runbooks.md` describes what to do if those are lost for good.
 
 use walrus_types::NodeId;
 
@@ -9,7 +9,7 @@ pub(super) const ADD_NODE: &str = "add a node: walrusd --join HOST:PEERPORT";
 
 /// The next step for nodes that are down.
 pub(super) fn start(nodes: &[NodeId]) -> String {
-    start_or(nodes, "docs/health.md")
+    start_or(nodes, "see \"Replace a lost disk\" in docs/runbooks.md")
 }
 
 /// As [`start`], with another place to look if the disks are lost.

@@ -2,7 +2,7 @@
 
 use walrus_admin_api::{
     cluster::{ProcessState, SelfStatus},
-    finding::{Finding, FindingCode, critical, millis, note, warning},
+    finding::{Finding, FindingCode, count, critical, millis, note, warning},
     gc::RetentionPause,
     health::{NodeCheck, Relayed},
     node::{FenceCause, Node, NodeState},
@@ -316,7 +316,7 @@ fn expiring(id: NodeId, days: u64) -> Option<Finding> {
             Some(critical(FindingCode::CertificateExpired, id, what).next(next))
         }
         1..=CERTIFICATE_DAYS_MIN => {
-            let what = format!("a certificate of {id} expires in {days} days");
+            let what = format!("a certificate of {id} expires in {}", count(days, "day"));
             Some(warning(FindingCode::CertificateExpires, id, what).next(next))
         }
         _ => None,

@@ -115,16 +115,23 @@ fn rack_crowded(status: &ClusterStatus) -> Option<Finding> {
 }
 
 fn below_target(status: &ClusterStatus) -> Option<Finding> {
-    const WHY: &str = "there are too few nodes";
+    let members = status.members().count();
+    let active = status.members().filter(|node| node.state == NodeState::Active).count();
+    // A node that is only down or drained must not read as advice to add one.
+    let why = if active == members {
+        "there are too few nodes".to_owned()
+    } else {
+        format!("too few nodes are active ({active} of {members})")
+    };
     let affected = &status.affected.below_target;
     let Segments { below_target, repairable, unreachable, .. } = status.segments;
     // The segments that can be repaired or cannot be read have findings of their own.
     let what = match below_target.saturating_sub(repairable).saturating_sub(unreachable) {
         0 => return None,
-        1 => format!("1 segment has fewer replicas than its topic asks for: {WHY}"),
-        many => format!("{many} segments have fewer replicas than their topics ask for: {WHY}"),
+        1 => format!("1 segment has fewer replicas than its topic asks for: {why}"),
+        many => format!("{many} segments have fewer replicas than their topics ask for: {why}"),
     };
-    let next = if status.members().all(|node| node.state == NodeState::Active) {
+    let next = if active == members {
         start_or_else(affected, ADD_NODE)
     } else if status.members().any(|node| node.drains || node.state == NodeState::Draining) {
         // A drain does not end by itself, and a removal takes the node away.

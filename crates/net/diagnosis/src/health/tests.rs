@@ -463,6 +463,52 @@ fn an_unreadable_key_set_degrades_and_a_wait_for_a_restore_is_a_note() {
 }
 
 #[test]
+fn old_tests_of_a_node_are_not_shown_once_it_is_fenced_or_does_not_respond() {
+    use walrus_admin_api::{probe::Probe, snapshot::NodeEntry, usage::Usage};
+
+    let mut tester = answered(1, "ready");
+    tester.answer.as_mut().unwrap().probes.push(Probe {
+        target: NodeId(3),
+        incarnation: BrokerEpoch(1),
+        kind: "clock".into(),
+        listener: None,
+        address: None,
+        failure: None,
+        has_passed_before: true,
+        ahead_ms: None,
+    });
+    let status = cluster(3);
+    let health = judge(&status, vec![tester]);
+    let usage = [Usage::default(), Usage::default()];
+    for (state, responds, is_shown) in [
+        (NodeState::Active, true, true),
+        (NodeState::Active, false, false),
+        (NodeState::Fenced, true, false),
+    ] {
+        let node = Node { state, ..status.nodes[2].clone() };
+        let entry = NodeEntry { node, vitals: None, vitals_age_ms: None, silent: None };
+        let why = crate::why::node(&entry, responds.then_some(&usage), &health);
+        let has_test = why.evidence.iter().any(|line| line.starts_with("tested by n1"));
+        assert_eq!(has_test, is_shown, "{:?}", why.evidence);
+    }
+}
+
+#[test]
+fn a_node_that_is_down_is_not_reported_as_a_cluster_with_too_few_nodes() {
+    for (state, expected) in [
+        (NodeState::Active, "there are too few nodes"),
+        (NodeState::Fenced, "too few nodes are active (2 of 3)"),
+    ] {
+        let segments = Segments { below_target: 2, ..Segments::default() };
+        let mut status = ClusterStatus { segments, ..cluster(3) };
+        status.nodes[2].state = state;
+        let findings = judge(&status, vec![]).findings;
+        let finding = findings.iter().find(|one| one.code.as_str() == "below_target").unwrap();
+        assert!(finding.message.contains(expected), "{}", finding.message);
+    }
+}
+
+#[test]
 fn health_does_not_advise_waiting_for_copies_on_a_drained_node() {
     let segments = Segments { below_target: 2, ..Segments::default() };
     let mut status = ClusterStatus { segments, ..cluster(3) };

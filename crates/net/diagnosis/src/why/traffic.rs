@@ -167,8 +167,9 @@ pub fn node(entry: &NodeEntry, usage: Option<&[Usage; 2]>, health: &ClusterHealt
         object.says(Warning, FindingCode::Unknown, what).next("walrusctl cluster health")
     };
     let mut facts = vec![format!(
-        "it has replicas of {} open and {} sealed segments",
-        holding.open, holding.sealed
+        "it has replicas of {} open and {}",
+        holding.open,
+        count(holding.sealed, "sealed segment")
     )];
     if entry.node.state.serves() {
         let is_needed = entry.node.is_voter() && needs_every_voter(health);
@@ -176,9 +177,8 @@ pub fn node(entry: &NodeEntry, usage: Option<&[Usage; 2]>, health: &ClusterHealt
         let sole = count(holding.sole, "segment");
         facts.push(format!("if it stops, the quorum {quorum}, and {sole} cannot be read"));
     }
-    if entry.silent.is_none()
-        && let Some(stats) = &entry.vitals
-    {
+    let responds = entry.silent.is_none() && usage.is_some();
+    if responds && let Some(stats) = &entry.vitals {
         let free =
             stats.disk.map_or_else(|| "?".to_owned(), |disk| Size(disk.free_bytes).to_string());
         let uptime = lasting(stats.uptime_ms);
@@ -187,7 +187,10 @@ pub fn node(entry: &NodeEntry, usage: Option<&[Usage; 2]>, health: &ClusterHealt
     if let Some([now, minutes]) = usage {
         facts.extend(figures(now, minutes));
     }
-    facts.extend(tests(entry.node.node, health));
+    // The other nodes keep their last results, which say nothing about a node that has failed since.
+    if responds && entry.node.state.serves() {
+        facts.extend(tests(entry.node.node, health));
+    }
     explained(concerning(health, |other| *other == object), without_finding, facts)
 }
 
