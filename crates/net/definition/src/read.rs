@@ -389,7 +389,7 @@ schemas:
             ("settings: {client.port: 1}", "f:1:12", "restart"),
             ("acls: [{principal: a}]", "f:1:8", "`permission`"),
             ("quotas: [{user: a, limits: {producer_byte_rate: 0}}]", "f:1:29", "greater than 0"),
-            ("users: {a: {password: secret}}", "f:1:13", "has-password"),
+            ("users: {a: {password: secret}}", "f:1:13", "did you mean `password-file`"),
         ] {
             let said = read(text.as_bytes()).unwrap_err();
             assert!(said.starts_with(place) && said.contains(cause), "{said}");

@@ -90,7 +90,13 @@ impl<'f> TreeReader<'f> {
                 self.reject_repeated(key, fields[index].replace(value));
             } else if !ignored.contains(&given) {
                 let expected = format!("one of {}", names.join(", "));
-                self.note(key, shown(key), expected, nearest(given, names));
+                // `password` is the start of `password-file`, although `has-password` is as near.
+                let start = format!("{given}-");
+                let suggestion = match names.iter().find(|name| name.starts_with(&start)) {
+                    Some(name) => Some((*name).to_owned()),
+                    None => nearest(given, names),
+                };
+                self.note(key, shown(key), expected, suggestion);
             }
         }
         fields
