@@ -121,7 +121,9 @@ fn denials(
     clients: &Clients<'_>,
 ) -> String {
     if config.rules() != Rules::Applied {
-        return "no client is denied, because this node applies no ACLs: see security.rules".into();
+        return "no client loses access, because this node does not enforce ACLs (see the setting \
+                security.rules)"
+            .into();
     }
     let [old_rights, new_rights] = both.map(|metadata| {
         Rights::new(

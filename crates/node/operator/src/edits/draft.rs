@@ -438,7 +438,8 @@ impl Draft {
         if wanted.has_password && known.credentials.is_empty() {
             self.propose(Command::ChangeSecurity(vec![users::unknown_password(name)]))?;
             lines.push(format!(
-                "create user {name}, who cannot log in before: walrusctl user create {}",
+                "create user {name}, who cannot log in until you set a password: walrusctl user \
+                 create {}",
                 walrus_admin_api::in_shell(name)
             ));
         }

@@ -251,7 +251,8 @@ fn remove(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
     let sealed = facts.census.holding(id).sealed;
     if sealed > 0 {
         plan.effects.push(format!(
-            "its replicas of {sealed} sealed segments are dropped when other nodes have enough"
+            "its replicas of {} are dropped when other nodes have enough",
+            count(sealed, "sealed segment")
         ));
     }
     plan.refusals.extend(not_the_last(facts, id));
@@ -320,10 +321,12 @@ fn not_needed(facts: Facts<'_>, id: NodeId, node: &Node) -> Vec<ApiError> {
         )));
     }
     if !holding.is_free() {
-        let alone = if sole > 0 { format!(", and {sole} have none") } else { String::new() };
+        let alone = if sole > 0 { format!(", and no replica of {sole}") } else { String::new() };
         let what = format!(
-            "{id} leads {leads} partitions and has replicas of {open} open and {sealed} sealed \
-             segments; {needed} of these have too few replicas on other nodes{alone}"
+            "{id} leads {} and has replicas of {open} open and {}; \
+             other nodes have too few replicas of {needed} of these{alone}",
+            count(leads, "partition"),
+            count(sealed, "sealed segment")
         );
         let error = ApiError::new(Code::Needed, what);
         found.push(

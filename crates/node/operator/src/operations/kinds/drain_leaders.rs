@@ -31,7 +31,10 @@ impl Planner for Request {
             id.0
         );
         let mut judged = planned(Steer::DrainLeaders(id), whole(free), effect);
-        judged.effects.push("nothing is copied, unless it is down for repair.delay-ms".to_owned());
+        judged.effects.push(format!(
+            "{id} keeps its replicas; they are copied to other nodes only if {id} is down for \
+             longer than repair.delay-ms"
+        ));
         if bound > 0 {
             let kept = count(bound, "partition");
             judged.warnings.push(format!("{id} keeps {kept}: no other replica may lead"));

@@ -149,7 +149,7 @@ fn plan_for(metadata: &Metadata, found: &Result<GiveUp, ApiError>) -> Judged {
         judged.effects.push(format!("offsets of {segments} are given up; -o json lists all"));
     }
     judged.effects.push("consumers skip these offsets, and all other records stay".to_owned());
-    judged.warnings.push(format!("the records at {offsets} offsets are lost for good"));
+    judged.warnings.push(format!("the records at {} are lost for good", count(offsets, "offset")));
     for node in absent {
         judged
             .warnings

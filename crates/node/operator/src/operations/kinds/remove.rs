@@ -56,9 +56,8 @@ impl Planner for Request {
             first.extend(node_change::plan(facts, id, Change::Drain)?.effects);
         }
         if needed > 0 {
-            first.push(format!(
-                "{needed} sealed segments ({bytes_copy} bytes) are copied to other nodes first"
-            ));
+            let segments = counted(needed, "sealed segment");
+            first.push(format!("other nodes first get copies of {segments} ({bytes_copy} bytes)"));
         }
         if steps.iter().any(|step| step.code == Code::LeadsRaft) {
             first.push("another voter becomes the active controller".to_owned());
@@ -140,9 +139,10 @@ impl Runner for Running {
         let leads_raft = plan.refusals.iter().any(|refusal| refusal.code == Code::LeadsRaft);
         if !blockers.is_empty() || is_needed {
             let now = format!(
-                "{id} leads {} and has replicas of {open} open and {sealed} sealed segments; \
-                 {needed} of these have too few replicas on other nodes",
-                counted(leads, "partition")
+                "{id} leads {} and has replicas of {open} open and {}; \
+                 other nodes have too few replicas of {needed} of these",
+                counted(leads, "partition"),
+                counted(sealed, "sealed segment")
             );
             blockers.extend(failing_repairs(facts, id));
             return moving(total, left, now, blockers, Next::Wait);

@@ -254,13 +254,18 @@ fn a_node_keeps_its_copies_until_as_many_others_have_them_as_could() {
     // Two of three remain, and have it.
     let three = World::of(3).topic(3, &[1, 2, 3]).set(3, NodeChange::Drain).roll(&[1, 2]);
     let plan = three.check(3, Change::Remove, true, &[]);
-    assert!(plan.effects[1].contains("1 sealed segments are dropped"), "{plan:?}");
+    assert!(plan.effects[1].contains("1 sealed segment are dropped"), "{plan:?}");
     let left: Vec<i32> = sets(&three, 3)[0].replicas.iter().map(|member| member.node.0).collect();
     assert_eq!(left, [1, 2]);
     // A fourth could have it, and has not.
     let four = World::of(4).topic(3, &[1, 2, 3]).roll(&[1, 2, 4]).set(3, NodeChange::Drain);
     let plan = four.check(3, Change::Remove, true, &[Code::Needed]);
-    assert!(plan.refusals[0].message.contains("1 sealed segments; 1 of these"), "{plan:?}");
+    assert!(
+        plan.refusals[0]
+            .message
+            .contains("1 sealed segment; other nodes have too few replicas of 1 "),
+        "{plan:?}"
+    );
     assert_eq!(sets(&four, 3), []);
     // Who drains as well does not stay.
     let two_leave = four.set(2, NodeChange::Drain);
