@@ -19,7 +19,7 @@ use super::{
     size,
 };
 
-const REPLACE: &str = "replace this node as after a lost disk: docs/operate.md";
+const REPLACE: &str = "replace this node as after a lost disk: docs/runbooks.md";
 const SCRUB: &str = "start the node with walrusd --scrub: it repairs this from another replica";
 const NO_REPLICA: &str = "no other node has a replica: restore the file from a backup, or skip \
                           these offsets with walrusctl group reset";

@@ -142,7 +142,10 @@ pub(super) fn partition_of(
         let count = topic.partitions().len();
         ApiError::new(
             Code::NotFound,
-            format!("{name} has no partition {index}: it has {count} partitions"),
+            format!(
+                "{name} has no partition {index}: it has {}",
+                walrus_admin_api::finding::count(count, "partition")
+            ),
         )
     })
 }

@@ -54,8 +54,8 @@ pub(crate) const PRESSURE_POLL: Duration = Duration::from_millis(5);
 const REQUESTS_PER_RING: u64 = 16;
 
 /// What to do about a log that cannot be used.
-const REPLACE: &str = "if other nodes have the metadata, replace this node as after a lost disk: \
-                       see docs/operate.md";
+const REPLACE: &str = "if other nodes have the metadata, replace this node: \
+                       see \"Replace a lost disk\" in docs/runbooks.md";
 
 /// Why the metadata log cannot be opened.
 #[derive(Debug, thiserror::Error)]
