@@ -3,7 +3,7 @@
 use walrus_admin_api::{
     ApiError, Code, Endpoint,
     cluster::{BootstrapRequest, ClusterStatus, FormAnswer, JoinRequest, ProcessState, SelfStatus},
-    finding::Finding,
+    finding::{Finding, count},
     health::{ClusterHealth, Verdict},
     plan::Danger,
     preview::Preview,
@@ -226,17 +226,17 @@ fn status_text(status: &ClusterStatus) -> String {
     let leader = group.leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string());
     let mut text = format!(
         "cluster     {cluster}\n\
-         controller  {leader}, term {}, quorum {} of {} voters\n\
+         controller  {leader}, term {}, quorum {} of {}\n\
          metadata    version {}, reported by {}\n\
-         topics      {} with {} partitions\n\
+         topics      {} with {}\n\
          segments    {}, {} of them open\n",
         group.term,
         group.quorum,
-        group.voters,
+        count(group.voters, "voter"),
         status.metadata_version,
         status.answered_by,
         status.topics,
-        status.partitions,
+        count(status.partitions, "partition"),
         segments.total,
         segments.open,
     );
@@ -247,7 +247,7 @@ fn status_text(status: &ClusterStatus) -> String {
         (segments.repairable, "under-replicated, being copied"),
         (
             segments.below_target - segments.repairable.min(segments.below_target),
-            "under-replicated, because there are too few nodes",
+            "under-replicated, because too few nodes are active",
         ),
         (segments.losses, "sealed with possible loss of records"),
     ];

@@ -5,7 +5,7 @@ mod letters;
 mod queue;
 mod resend;
 
-use walrus_admin_api::finding::ObjectKind;
+use walrus_admin_api::finding::{ObjectKind, count};
 use walrus_admin_api::{
     escape,
     group::{GROUPS_PAGE_MAX, GroupList, GroupStatus, GroupSummary, PartitionLag, ReadState, Risk},
@@ -89,7 +89,7 @@ fn risk_text(risk: &Risk, group: &GroupSummary) -> String {
     let Risk { topic, partition, in_ms, from, .. } = risk;
     match in_ms {
         0 if group.lost_records > 0 => {
-            format!("{} records were deleted unread", group.lost_records)
+            format!("retention has deleted {} unread", count(group.lost_records, "record"))
         }
         0 => format!("{topic}/{partition} from offset {from}: deleted now"),
         ms => format!("{topic}/{partition} from offset {from}: deleted in {}", age(*ms)),
@@ -109,16 +109,23 @@ pub(super) async fn get(client: &Client, console: &Console, name: &str) -> Resul
 fn group_text(status: &GroupStatus) -> String {
     let GroupStatus { group, protocol, generation, .. } = status;
     let at_least = if group.unknown > 0 { "at least " } else { "" };
+    // The members of a share group do not choose an assignor, so its name tells the reader nothing.
+    let kind = if status.is_share_group() {
+        ", share group".to_owned()
+    } else if protocol.is_empty() {
+        String::new()
+    } else {
+        format!(", {}", printable(protocol))
+    };
     let mut text = format!(
-        "group        {}, {}, {} members, generation {generation}{}\n\
+        "group        {}, {}, {}, generation {generation}{kind}\n\
          coordinator  {}\n\
-         lag          {at_least}{} records, {}, {} behind\n",
+         lag          {at_least}{}, {}, {} behind\n",
         printable(&group.group),
         group.state,
-        group.members,
-        if protocol.is_empty() { String::new() } else { format!(", {}", printable(protocol)) },
+        count(group.members, "member"),
         group.coordinator,
-        group.lag_records,
+        count(group.lag_records, "record"),
         bytes(group.lag_bytes),
         age(group.lag_ms),
     );
@@ -132,7 +139,7 @@ fn group_text(status: &GroupStatus) -> String {
     text += &partitions_text(status);
     let shown = u64::try_from(status.items.len()).unwrap_or(u64::MAX);
     if group.partitions > shown {
-        text += &format!("{} more partitions were not checked\n", group.partitions - shown);
+        text += &format!("not checked: {}\n", count(group.partitions - shown, "more partition"));
     }
     for lag in &status.items {
         for why in &lag.unknown {
@@ -231,6 +238,18 @@ fn members_text(status: &GroupStatus) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_share_group_is_called_a_share_group() {
+        let group = serde_json::json!({
+            "group": "g", "state": "Stable", "protocol_type": "share", "members": 1,
+            "coordinator": 1, "partitions": 0, "protocol": "simple", "generation": 3, "items": [],
+            "lag_records": 0, "lag_bytes": 0, "lag_ms": 0, "lost_records": 0, "unknown": 0,
+            "member_list": [],
+        });
+        let text = group_text(&serde_json::from_value(group).expect("all that a group has"));
+        assert!(text.contains("g, Stable, 1 member, generation 3, share group\n"), "{text}");
+    }
 
     #[test]
     fn a_group_is_shown_in_its_own_lines_whatever_it_is_called() {

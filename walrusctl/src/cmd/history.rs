@@ -121,11 +121,12 @@ impl BufRead for Counted<'_, '_> {
 fn text(Verdict { seen, anomalies }: &Verdict) -> String {
     let Seen { acked, refused, unknown, unknown_read, read, read_back, unread, pruned, .. } = seen;
     let mut text = format!(
-        "acknowledged  {acked} records, in {} partitions\n\
+        "acknowledged  {}, in {}\n\
          rejected      {refused}\n\
          unknown       {unknown}; unknown and in the log: {unknown_read}\n\
          read          {read}; after the run: {read_back}\n",
-        seen.partitions
+        walrus_admin_api::finding::count(acked, "record"),
+        walrus_admin_api::finding::count(seen.partitions, "partition")
     );
     if seen.transactions > 0 {
         text += &format!("transactions  {}\n", seen.transactions);

@@ -2,7 +2,7 @@
 
 use walrus_admin_api::{
     cluster::{Readiness, SelfStatus},
-    finding::Object,
+    finding::{Object, count},
     node::{Addresses, Holding, Node, NodeList, NodeState},
     operation::OperationState,
     plan::Wanted,
@@ -166,17 +166,17 @@ async fn drain(client: &Client, console: &Console, change: cli::Change) -> Resul
 
 fn drained_text(node: NodeId, holding: Holding) -> String {
     let Holding { sealed, sole, .. } = holding;
+    let segments = count(sealed, "sealed segment");
     let text =
         format!("{node} is drained: it leads no partition and has no replica of an open segment\n");
     if holding.is_spare() {
         text + &format!(
-            "you can stop it for a while; its {sealed} sealed segments are also on other nodes \
-             or in the bucket\n"
+            "you can stop it for a while; other nodes or the bucket also have its {segments}\n"
         )
     } else {
         text + &format!(
-            "{sole} of its {sealed} sealed segments have no replica on another running node: \
-             while it is stopped, their records cannot be read\n"
+            "no other running node has a replica of {sole} of its {segments}: \
+             while it is stopped, those records cannot be read\n"
         )
     }
 }

@@ -367,7 +367,7 @@ async fn cancel(
 
 /// Formats an operation that has ended.
 pub(super) fn ended(told: &Operation) -> String {
-    format!("{} is {}{}\n", told.what(), told.state.name(), took(told))
+    format!("{}: {}{}\n", told.what(), told.state.name(), took(told))
 }
 
 fn took(told: &Operation) -> String {

@@ -6,6 +6,7 @@ use walrus_admin_api::{
     acl::{self, principal},
     edit::Edit,
     escape,
+    finding::count,
     plan::Danger,
     preview::Preview,
     security::{
@@ -423,7 +424,8 @@ pub(super) async fn token(
         }
         cli::Token::Create { name, role, days, consent } => {
             let role = role_word(role);
-            let change = format!("create token {name} with the role {role}, for {days} days");
+            let change =
+                format!("create token {name} with the role {role}, for {}", count(days, "day"));
             let mut preview = Preview::new(Danger::Moderate, change);
             if consent.dry_run && has_token(client, &name).await? {
                 preview = preview.warning("the earlier token of this name stops working");

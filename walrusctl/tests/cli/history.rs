@@ -37,7 +37,7 @@ fn the_exit_status_says_whether_there_are_anomalies() -> Result<()> {
     for named in [&["report"][..], &["report/history"], &["report/history/sell.jsonl"]] {
         let Outcome { status, out, err, .. } = check(path, named)?;
         assert_eq!(status, 0, "{named:?}: {err}");
-        assert!(out.contains("acknowledged  2 records, in 1 partitions\n"), "{out}");
+        assert!(out.contains("acknowledged  2 records, in 1 partition\n"), "{out}");
         assert!(out.ends_with("anomalies     none\n"), "{out}");
     }
     let Outcome { status, out, err, .. } =

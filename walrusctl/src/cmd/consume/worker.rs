@@ -252,18 +252,22 @@ fn execute(
         drop(stdin.write_all(input));
     }
     let status = child.wait()?;
+    let ending = match status.code() {
+        Some(code) => format!("exited with status {code}"),
+        None => format!("was ended by {status}"),
+    };
     match status.code() {
         Some(0) => Ok(Verdict::Accept),
         // A typing mistake in the command must not use up the attempts of every record.
         Some(EXIT_NOT_EXECUTABLE | EXIT_NOT_FOUND) => {
-            Err(io::Error::other(format!("the shell ended with {status}")))
+            Err(io::Error::other(format!("the shell {ending}")))
         }
         Some(EXIT_REJECT) => {
-            notes.push(format!("rejected after {status}"));
+            notes.push(format!("rejected, because the command {ending}"));
             Ok(Verdict::Reject)
         }
         _ => {
-            notes.push(format!("released after {status}"));
+            notes.push(format!("released, because the command {ending}"));
             Ok(Verdict::Release)
         }
     }

@@ -312,7 +312,8 @@ fn who(members: &[GroupMember]) -> String {
     if members.len() > SHOWN {
         names.push(format!("{} more", members.len() - SHOWN));
     }
-    format!("it has {} members: {}", members.len(), names.join(", "))
+    let number = walrus_admin_api::finding::count(members.len(), "member");
+    format!("it has {number}: {}", names.join(", "))
 }
 
 fn has_members(group: &str, who: &str) -> Failure {

@@ -1,7 +1,9 @@
 //! `walrusctl schema delete`: shows which records depend on a version or a subject, and deletes it.
 
 use serde_json::Value;
-use walrus_admin_api::{escape, plan::Danger, preview::Preview, topic::TopicStatus};
+use walrus_admin_api::{
+    escape, finding::count, plan::Danger, preview::Preview, topic::TopicStatus,
+};
 use walrus_admin_client::{Client, Method};
 use walrus_schema_client::Registry;
 
@@ -82,8 +84,8 @@ async fn describe_topic(client: &Client, subject: &str, preview: &mut Preview) {
     let Some((topic, "key" | "value")) = subject.rsplit_once('-') else { return };
     let path = format!("/v1/topics/{}", escape(topic));
     let Ok(status) = client.get::<TopicStatus>(&path).await else { return };
-    let records = status.at_least(status.records);
-    preview.effects.push(format!("Topic {} has {records} records.", status.topic));
+    let records = status.at_least(count(status.records, "record"));
+    preview.effects.push(format!("Topic {} has {records}.", status.topic));
     for (label, line) in status.schema_lines() {
         preview.effects.push(format!("  {label} {line}"));
     }
