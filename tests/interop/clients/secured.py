@@ -73,6 +73,8 @@ def fetch(command):
         setup(["go", "build", "-C", "examples/go", "-o", os.devnull, "./secured"])
     if "curl " in command:
         need("curl")
+    if "kcat " in command:
+        need("kcat")
 
 
 def free_ports(first):
