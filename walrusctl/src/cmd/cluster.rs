@@ -1,5 +1,7 @@
 //! `walrusctl cluster`.
 
+use std::time::Duration;
+
 use walrus_admin_api::{
     ApiError, Code, Endpoint,
     cluster::{BootstrapRequest, ClusterStatus, FormAnswer, JoinRequest, ProcessState, SelfStatus},
@@ -9,7 +11,7 @@ use walrus_admin_api::{
     preview::Preview,
     printable,
 };
-use walrus_admin_client::Client;
+use walrus_admin_client::{Client, ClientError};
 
 use super::{features, node};
 use crate::{
@@ -20,6 +22,11 @@ use crate::{
     journal::Journal,
     out::Console,
 };
+
+/// With `--wait`, the time that a node gets to open its admin port.
+const START_MAX: Duration = Duration::from_secs(10);
+/// When a bootstrap or a join takes longer than this, the command shows what the node waits for.
+const FORMING_USUAL: Duration = Duration::from_secs(3);
 
 /// Runs a verb of `walrusctl cluster`.
 ///
@@ -64,7 +71,8 @@ async fn form(
     wait: Follow,
 ) -> Result<(), Failure> {
     let at = &client.endpoints()[0];
-    let myself: SelfStatus = client.get_at(at, "/v1/self").await?;
+    let patience = if wait.wait { START_MAX.min(wait.timeout) } else { Duration::ZERO };
+    let myself = when_started(client, at, peer.is_none(), Deadline::after(patience)).await?;
     if let (Some(who), None) = (&myself.identity, &peer) {
         let answer = FormAnswer { told: false, cluster: Some(who.cluster.clone()) };
         let text = format!("nothing to do: {} is already in cluster {}\n", who.node, who.cluster);
@@ -101,6 +109,27 @@ async fn form(
     Ok(())
 }
 
+/// The status of the node at `at`. People start a node and run the next command at once, so the node
+/// has `until` to open its admin port and, if it is to found a cluster, to begin to wait for that.
+async fn when_started(
+    client: &Client,
+    at: &Endpoint,
+    is_founder: bool,
+    until: Deadline,
+) -> Result<SelfStatus, ClientError> {
+    loop {
+        let status: Result<SelfStatus, ClientError> = client.get_at(at, "/v1/self").await;
+        let is_early = match &status {
+            Ok(node) => is_founder && node.identity.is_none() && !node.awaits_bootstrap,
+            Err(why) => why.is_passing(),
+        };
+        if !is_early || until.is_past() {
+            return status;
+        }
+        tokio::time::sleep(POLL_EVERY).await;
+    }
+}
+
 /// What a node that does not wait for a cluster would respond. A dry run must not send the request
 /// to find that out, because the node may have begun to wait meanwhile.
 fn not_waiting(node: &SelfStatus) -> ApiError {
@@ -121,12 +150,23 @@ async fn until_formed(
     answer: FormAnswer,
     until: Deadline,
 ) -> Result<(), Failure> {
-    let ended = |told: &SelfStatus| match (ProcessState::find(&told.state), &told.identity) {
+    let usual = Deadline::after(FORMING_USUAL);
+    let mut shown_reason = None;
+    let ended = |node: &SelfStatus| match (ProcessState::find(&node.state), &node.identity) {
         (Some(ProcessState::Ready), Some(who)) => Some(Ok(who.clone())),
         (Some(ProcessState::Failed), _) => {
-            Some(Err(not_formed(told.reason.as_deref().unwrap_or("the node failed"))))
+            Some(Err(not_formed(node.reason.as_deref().unwrap_or("the node failed"))))
         }
-        _ => None,
+        _ => {
+            if usual.is_past()
+                && let Some(reason) = &node.reason
+                && shown_reason.as_ref() != Some(reason)
+            {
+                console.note(reason);
+                shown_reason = Some(reason.clone());
+            }
+            None
+        }
     };
     let left = |told: Option<&SelfStatus>| {
         let why = told.and_then(|told| told.reason.clone());

@@ -12,6 +12,19 @@ fn waiting(node: &mut Node) -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn a_bootstrap_with_wait_succeeds_if_its_node_starts_a_moment_later() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let late = ["sh", "-c", "sleep 1; exec \"$@\"", "sh"];
+    let settings = NodeSettings::default().switch("--await-bootstrap").wrapped_in(late);
+    let mut node = Node::new(1, &folder.path().join("n1"), Addresses::free(1)?[0], settings);
+    node.spawn()?;
+    let (status, answer) = shown(&node, &["cluster", "bootstrap", "--yes", "--wait"])?;
+    assert_eq!((status, &answer["told"]), (0, &true.into()), "{answer}");
+    Ok(())
+}
+
+#[test]
 #[ignore = "has faults: .ci/run runs it"]
 fn a_node_that_waits_founds_or_joins_as_it_is_told() -> Result<()> {
     let folder = tempfile::tempdir()?;
