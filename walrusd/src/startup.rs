@@ -277,6 +277,7 @@ impl<'a> Startup<'a> {
             addresses: self.addresses.addresses.clone(),
             at: clock.now(),
         };
+        self.health.starting("registering with the controller, which needs the metadata quorum");
         let waiting = |why: &str| self.health.starting(&format!("waiting for the cluster: {why}"));
         let registering = register(raft, &self.peer_port.peers, new, waiting);
         // In parallel, so that they share a flush.
