@@ -385,13 +385,7 @@ fn status_text(status: &BucketStatus) -> String {
     ];
     let row = |NodeBucket { node, view }: &NodeBucket| {
         let Some(view) = view else {
-            return vec![
-                node.to_string(),
-                "-".into(),
-                "-".into(),
-                "-".into(),
-                "no response".into(),
-            ];
+            return vec![node.to_string(), "-".into(), "-".into(), "-".into(), "no report".into()];
         };
         let state = if view.unreadable.is_empty() { "ok" } else { "cannot read objects" };
         let state = view.problem.clone().unwrap_or_else(|| state.into());
@@ -415,7 +409,7 @@ fn loss_text(status: &BucketStatus) -> String {
         parts.push(format!("less of {more} more topics"));
     }
     if status.nodes.iter().any(|node| node.view.is_none()) {
-        parts.push("an unknown part of what nodes without a response lead".into());
+        parts.push("an unknown number of records on the nodes that have not reported".into());
     }
     let views = || status.nodes.iter().filter_map(|node| node.view.as_ref());
     if views().any(|view| !view.unreadable.is_empty()) {
