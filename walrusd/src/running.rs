@@ -216,7 +216,7 @@ async fn step_back(broker: &Arc<Broker>, health: &Health, why: &str) {
 /// only delay the end.
 fn fail_waiting_requests(broker: &Broker) {
     let now = broker.clock.uptime();
-    for partition in broker.partitions().all().iter() {
+    for partition in &broker.partitions().all() {
         partition.fail_waiting(now);
     }
 }

@@ -68,6 +68,8 @@ fn check(root: &Command, directory: &Path, mistakes: &mut Vec<String>) -> Result
         let text = fs::read_to_string(&path)?;
         let text = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
         let text = text.split("\\\n").map(str::trim_start).collect::<String>();
+        // The end of a comment in a page looks like a flag.
+        let text = text.replace(" -->", "\n");
         for rest in text.split("walrusctl ").skip(1) {
             let words = rest
                 .split(['\n', '\\', ';', '"', '`', '|', '&', '(', ')', '#'])

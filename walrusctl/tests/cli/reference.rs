@@ -262,6 +262,6 @@ fn every_command_on_a_page_of_the_manual_is_accepted() -> Result<()> {
         let name = path.file_name().map(Path::new).context("a page has a name")?;
         checked += check(&scripts(&page), &name.display().to_string())?;
     }
-    ensure!(checked > 5, "only {checked} commands were found");
+    ensure!(checked > 30, "only {checked} commands were found");
     Ok(())
 }
