@@ -27,6 +27,8 @@ use crate::{
 const ASK_EVERY: Duration = Duration::from_millis(50);
 /// A shorter task shows no progress.
 const QUIET_ASKS: u32 = 20;
+/// The figures of a node in the status may be this old.
+const REPORT_AGE_MAX: Duration = Duration::from_secs(5);
 /// Topics in the sentence about a loss of all nodes.
 const NAMED_MAX: usize = 5;
 /// The warning in the plan of a purge.
@@ -34,7 +36,7 @@ pub(super) const NO_UNDELETE: &str = "the bucket loses the records too, so no un
 
 pub(super) async fn run(verb: Bucket, client: &Client, console: &Console) -> Result<(), Failure> {
     match verb {
-        Bucket::Status => console.show(&client.get("/v1/bucket").await?, status_text),
+        Bucket::Status => show_status(client, console).await,
         Bucket::Check { url } => {
             let task = run_task(client, console, &TaskRequest::Check { url }).await?;
             console.show(&task, |task| task_text(task, "The bucket can be used."))
@@ -64,6 +66,19 @@ pub(super) async fn run(verb: Bucket, client: &Client, console: &Console) -> Res
             Ok(())
         }
     }
+}
+
+/// People stop their producers, read that all records are uploaded, and delete the nodes. So that
+/// sentence must come from reports that the nodes have made after this command began.
+async fn show_status(client: &Client, console: &Console) -> Result<(), Failure> {
+    let mut status: BucketStatus = client.get("/v1/bucket").await?;
+    let uploads = status.url.is_some() && status.source.is_none();
+    if uploads && missing_parts(&status).is_empty() && !console.is_json() {
+        console.note("waiting: a few seconds, until the nodes have reported their newest records");
+        tokio::time::sleep(REPORT_AGE_MAX).await;
+        status = client.get("/v1/bucket").await?;
+    }
+    console.show(&status, status_text)
 }
 
 /// A change that a task of a node makes.
@@ -401,6 +416,16 @@ fn loss_text(status: &BucketStatus) -> String {
     if let Some(source) = &status.source {
         return format!("This cluster is read-only: it serves cluster {}.", printable(source));
     }
+    let parts = missing_parts(status);
+    if parts.is_empty() {
+        return "All records of the bucket's topics were uploaded, and no read of them has failed."
+            .into();
+    }
+    format!("If every node were lost now, this would be missing: {}.", parts.join(", "))
+}
+
+/// What a restore would lack, in words.
+fn missing_parts(status: &BucketStatus) -> Vec<String> {
     let named = status.exposed.iter().take(NAMED_MAX);
     let mut parts: Vec<_> = named
         .map(|exposed| format!("{} of {}", age(exposed.age_ms), printable(&exposed.topic)))
@@ -421,9 +446,5 @@ fn loss_text(status: &BucketStatus) -> String {
     if parts.is_empty() && status.waiting.segments > 0 {
         parts.push("the segments that wait".into());
     }
-    if parts.is_empty() {
-        return "All records of the bucket's topics were uploaded, and no read of them has failed."
-            .into();
-    }
-    format!("If every node were lost now, this would be missing: {}.", parts.join(", "))
+    parts
 }

@@ -3,6 +3,7 @@
 mod losses;
 mod manifests;
 mod restores;
+mod status;
 
 use std::{
     fs,

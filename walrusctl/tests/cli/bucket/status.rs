@@ -1,0 +1,26 @@
+//! What `bucket status` promises.
+
+use anyhow::{Result, ensure};
+use walrus_tests::{Node, NodeSettings, folder};
+
+use crate::tool;
+
+const ALL_UPLOADED: &str = "All records of the bucket's topics were uploaded";
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn a_record_that_was_just_acknowledged_is_not_reported_as_uploaded() -> Result<()> {
+    let directory = folder()?;
+    // Without tails, the records of an open segment are never uploaded.
+    let settings = NodeSettings::with("bucket: { tail-ms: 0 }");
+    let node = Node::start(&directory.path().join("data"), settings)?;
+    let bucket = directory.path().join("bucket");
+    tool::done(&node, &format!("bucket add file://{}", bucket.display()))?;
+    tool::done(&node, "topic create orders")?;
+    tool::until_said(&node, "bucket status", ALL_UPLOADED)?;
+
+    tool::say(&node, "produce orders", "paid\n")?.text()?;
+    let status = tool::done(&node, "bucket status")?;
+    ensure!(!status.contains(ALL_UPLOADED) && status.contains(" of orders"), "{status}");
+    Ok(())
+}
