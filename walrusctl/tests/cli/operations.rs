@@ -89,8 +89,8 @@ fn a_node_that_has_missed_its_removal_ends_like_one_that_has_seen_it() -> Result
     let slow = leader % 3 + 1;
     cluster.node(slow).freeze()?;
     eventually("the paused node is fenced", || {
-        let node = done(&cluster, leader, &["node", "get", &slow.to_string()])?;
-        ensure!(node["state"] == "fenced", "{node}");
+        let why = done(&cluster, leader, &["why", "node", &slow.to_string()])?;
+        ensure!(why["cause"]["code"] == "node_fenced", "{why}");
         Ok(())
     })?;
     let confirm = format!("--confirm={slow}");
