@@ -2,8 +2,11 @@
 not pass here, each with the reason.
 
 What fails must be in the list, with the words of its failure, and what is in the list must fail:
-a test that is not listed and fails is ours to mend, one that is listed and passes is taken from
+a test that is not listed and fails is ours to fix, one that is listed and passes is taken from
 the list. The number of tests is known, so that none can go missing.
+
+On a busy machine a test may read no records, with any broker: if `subscribe` comes while the
+consumer's first Metadata request is in flight, kafka-python 3.0.12 asks again only after five minutes.
 """
 
 import collections
@@ -41,15 +44,12 @@ ANYWHERE = {
 WALRUS = {
     "admin::test_alter_replica_log_dirs":
         Known("failed", "does not support the 'AlterReplicaLogDirsRequest'",
-              "a node has one folder: no replica can move to another"),
+              "a partition is spread over a node's disks, so no replica moves between them"),
 }
 #: Where it is three nodes, which are 1 to 3.
 THREE = {
     "admin::test_create_partitions":
         Known("failed", "InvalidReplicationAssignmentError", "wants a replica on node 0"),
-    "admin::test_alter_partition_reassignments":
-        Known("failed", "InvalidReplicationFactorError",
-              "wants three replicas of one partition of four: all have the same number here"),
     "admin::test_delete_records":
         Known("failed|passed", "600 - 100",
               "one poll is to return what three nodes lead, and returns what is there first"),
