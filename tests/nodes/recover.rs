@@ -44,6 +44,7 @@ fn check_plan(node: &Node, plan: &Value, topic: &str) -> Result<()> {
 fn is_locked_out(node: &mut Node) -> Result<()> {
     let has_failed = !node.ended()?.success();
     ensure!(has_failed && node.log().contains("or by walrusd recover"), "{}", node.last_words());
+    ensure!(!node.log().contains("the node failed"), "a removal is no failure: {}", node.log());
     Ok(())
 }
 

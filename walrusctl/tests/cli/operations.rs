@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use walrus_testing::wait::eventually;
-use walrus_tests::{Cluster, NodeSettings, text::TextClient};
+use walrus_tests::{Cluster, Node, NodeSettings, text::TextClient};
 
 use crate::tool;
 
@@ -65,17 +65,26 @@ fn an_operation_goes_on_when_its_controller_is_killed() -> Result<()> {
     Ok(())
 }
 
-/// The node that is asked ends itself when it is removed; somebody else tells how that ended.
+/// A node may find its removal in the metadata, or learn of it from another node while it serves or
+/// while it restarts. Its last message has the cause and the next step in each case.
+fn ends_as_removed(node: &mut Node) -> Result<()> {
+    let status = node.ended()?;
+    let log = node.log();
+    let (_, message) = log.rsplit_once("\nwalrusd: ").with_context(|| log.clone())?;
+    ensure!(!status.success() && message.contains("was removed from the cluster"), "{log}");
+    ensure!(message.contains("start it with an empty --data-dir"), "{log}");
+    ensure!(!log.contains("the node failed"), "{log}");
+    Ok(())
+}
+
+/// The node that is asked ends itself when it is removed; another node reports how that ended.
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_removal_is_followed_to_its_end_through_the_node_that_goes() -> Result<()> {
     let (_folder, mut cluster) = started(4)?;
     let gone = done(&cluster, 1, &["node", "remove", "1", "--confirm=1", "--wait"])?;
     assert_eq!(gone["state"], "done", "{gone}");
-    let status = cluster.node_mut(1).ended()?;
-    let log = cluster.node(1).log();
-    ensure!(!status.success() && log.contains("n1 was removed from the cluster"), "{log}");
-    ensure!(!log.contains("it begins another"), "{log}");
+    ends_as_removed(cluster.node_mut(1))?;
     let nodes = done(&cluster, 2, &["node", "list"])?;
     assert_eq!(nodes["items"].as_array().map(Vec::len), Some(2), "{nodes}");
     Ok(())
@@ -96,12 +105,7 @@ fn a_node_that_has_missed_its_removal_ends_like_one_that_has_seen_it() -> Result
     let confirm = format!("--confirm={slow}");
     done(&cluster, leader, &["node", "remove", &slow.to_string(), &confirm, "--wait"])?;
     cluster.node(slow).thaw()?;
-    let status = cluster.node_mut(slow).ended()?;
-    let log = cluster.node(slow).log();
-    let message = format!("n{slow} was removed from the cluster");
-    ensure!(!status.success() && log.contains(&message), "{log}");
-    ensure!(!log.contains("the node failed"), "{log}");
-    Ok(())
+    ends_as_removed(cluster.node_mut(slow))
 }
 
 #[test]
