@@ -28,8 +28,6 @@ WRONG_LOGIN = "user or password is wrong"
 NOT_CERTIFIED = r"certificate.verify.failed|failed to verify certificate"
 NO_TOPIC = "topic.?authorization|not authorized to access this topic"
 ENDED = "closed|disconnected|reset|EOF"
-#: franz-go gives the second text to a request that waits behind the one at which the connection ends.
-FRANZ_GO_ENDED = "is SASL missing|connection has died"
 
 #: What the log of the node says about three of the cases.
 NODE_SAYS = {
@@ -86,7 +84,7 @@ def cases_for(secured):
         # It counts as none, so these clients see what those without a login see.
         "certificate of a stranger": Case(
             strange, ENDED, (*LOG_CONNECTIONS, "java", "confluent-kafka"),
-            {"franz-go": FRANZ_GO_ENDED}),
+            {"franz-go": "is SASL missing"}),
         "node of a stranger": Case(
             login(ca=str(secured.strange / "ca.pem")), NOT_CERTIFIED, LOG_CONNECTIONS,
             {"java": "PKIX path", "kafkajs": "unable to verify"}),
@@ -95,7 +93,7 @@ def cases_for(secured):
             login(ca=None), ENDED, (*LOG_CONNECTIONS, "java", "confluent-kafka")),
         "TLS without a login": Case(
             {}, ENDED, (*LOG_CONNECTIONS, "java", "confluent-kafka"),
-            {"franz-go": FRANZ_GO_ENDED}),
+            {"franz-go": "is SASL missing"}),
         "name the certificate lacks": Case(
             login(bootstrap=f"{node.OTHER_NAME}:{secured.client_port}"), NOT_CERTIFIED,
             LOG_CONNECTIONS,
