@@ -347,7 +347,7 @@ fn the_pictures_of_the_readme_are_what_the_program_writes() {
         let path: PathBuf = [env!("CARGO_MANIFEST_DIR"), "../docs/pictures", file].iter().collect();
         assert!(
             std::fs::read_to_string(path).is_ok_and(|kept| kept == picture),
-            "docs/pictures/draw makes {file} anew"
+            "docs/pictures/draw makes {file} again"
         );
     }
 }
@@ -375,7 +375,7 @@ fn a_recording_of_what_is_made_up_shows_what_the_readme_shows() {
         [env!("CARGO_MANIFEST_DIR"), "../docs/pictures", "replay.svg"].iter().collect();
     assert!(
         std::fs::read_to_string(kept).is_ok_and(|kept| kept == picture),
-        "docs/pictures/draw makes replay.svg anew"
+        "docs/pictures/draw makes replay.svg again"
     );
 }
 
