@@ -128,14 +128,16 @@ class Clients:
                  "warmup_ms": int(bench.warmup * 1000), "ms": int(bench.seconds * 1000), **words}
         print("\t".join(f"{key}={value}" for key, value in words.items()), file=self.process.stdin, flush=True)
         self.line()
-        before = cost(broker.pids)
+        before, compiled_s = cost(broker.pids), compiling_s(broker.pids)
         began()
         self.line()
         after = cost(broker.pids)
+        cpu_s = after[0] - before[0]
+        compiling = (compiling_s(broker.pids) - compiled_s) / cpu_s
         report: Report = json.loads(self.line())
         switches = sum(count - before[1].get(thread, 0) for thread, count in after[1].items())
-        return {**report, "broker_cpu_s_per_million": round((after[0] - before[0]) * 1e6 / report["records"], 3),
-                "switches_per_record": round(switches / report["records"], 3)}
+        return {**report, "broker_cpu_s_per_million": round(cpu_s * 1e6 / report["records"], 3),
+                "switches_per_record": round(switches / report["records"], 3), "compiling": round(compiling, 3)}
 
     def run(self, bench: Any, workload: Workload) -> Report:
         if bench.broker.name == Floor.name:
@@ -162,12 +164,11 @@ class Clients:
 
     def warm(self, bench: Any, workload: Workload, seconds: float) -> None:
         """Until a record no longer gets cheaper for the broker, nor the rate greater, and it has compiled."""
-        best, misses, pids = 0.0, 0, bench.broker.pids
+        best, misses = 0.0, 0
         workload = workload._replace(words={**workload.words, "ms": int(bench.quicker(seconds, 1) * 1000)})
         for _ in range(WARM_RUNS_MAX):
-            before = compiling_s(pids), cost(pids)[0]
             report = self.run(bench, workload)
-            compiling = (compiling_s(pids) - before[0]) / (cost(pids)[0] - before[1])
+            compiling = report["compiling"]
             figure = report["records_per_s"] / report["broker_cpu_s_per_million"]
             best, misses = max(best, figure), 0 if figure > best * STEADY else misses + 1
             print(f"  warming {bench.broker.name}: {report['records_per_s']:,.0f}/s, {compiling:.0%} compiling", flush=True)
