@@ -37,21 +37,29 @@ def run(scene):
         send("steady", nodes.bootstrap, 2, 0.99)
         return records / seconds, cpu / records * 1e6, read()
 
-    def is_warm(nodes):
+    def measure_with_compiler(nodes):
+        """Adds the share of the brokers' CPU that the JVM's compiler took, which shows a cold round."""
         compiled, cpu = compiling_s(nodes.pids), cpu_s(nodes)
-        rate = measure(nodes)[0]
-        share = (compiling_s(nodes.pids) - compiled) / (cpu_s(nodes) - cpu)
+        figures = measure(nodes)
+        return *figures, (compiling_s(nodes.pids) - compiled) / (cpu_s(nodes) - cpu)
+
+    def is_warm(nodes):
+        rate, _, _, share = measure_with_compiler(nodes)
         print(f"    warming {nodes.name}: {rate:,.0f}/s, {share:.0%} compiling", flush=True)
         return share < COMPILING_MAX
 
-    print("  members, partitions: acknowledged records/s, µs of the brokers for each, p99 in ms; Kafka, then Walrus")
+    print("  members, partitions: acknowledged records/s, µs of the brokers for each, p99 in ms, share of the compiler;"
+          " Kafka, then Walrus")
     for members, partitions in [(members, partitions) for members in (10, 1, 100) for partitions in (6, 1)]:
         for nodes in both:
             send("join", nodes.bootstrap, members, partitions)
+        # Kafka is warmed last, because its JVM compiles again after an idle time.
+        for nodes in reversed(both):
             assert any(is_warm(nodes) for _ in range(WARM_ROUNDS_MAX)), f"{nodes.name} does not get warm"
-        rounds = [measure(nodes) for nodes in both * ROUNDS]
+        rounds = [measure_with_compiler(nodes) for nodes in both * ROUNDS]
         medians = (map(statistics.median, zip(*rounds[first::2], strict=True)) for first in (0, 1))
-        print(f"  {members}, {partitions}: " + "; ".join("{:,.0f}, {:.2f}, {:.1f}".format(*it) for it in medians), flush=True)
+        cells = ("{:,.0f}, {:.2f}, {:.1f}, {:.0%}".format(*figures) for figures in medians)
+        print(f"  {members}, {partitions}: " + "; ".join(cells), flush=True)
 
 
 def failover(scene):
