@@ -38,7 +38,7 @@ def run(scene):
         return records / seconds, cpu / records * 1e6, read()
 
     def measure_with_compiler(nodes):
-        """Adds the share of the brokers' CPU that the JVM's compiler took, which shows a cold round."""
+        """Adds the share of the brokers' CPU that the JVM's compiler took, which shows whether it was warm."""
         compiled, cpu = compiling_s(nodes.pids), cpu_s(nodes)
         figures = measure(nodes)
         return *figures, (compiling_s(nodes.pids) - compiled) / (cpu_s(nodes) - cpu)
