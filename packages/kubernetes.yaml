@@ -211,7 +211,7 @@ spec:
                     app.kubernetes.io/instance: walrus
       initContainers:
         - name: service
-          image: "distributed-walrus-node:0.4.0"
+          image: "distributed-walrus-node:0.5.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -249,7 +249,7 @@ spec:
             - {name: data, mountPath: /var/lib/walrus}
       containers:
         - name: walrusd
-          image: "distributed-walrus-node:0.4.0"
+          image: "distributed-walrus-node:0.5.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:

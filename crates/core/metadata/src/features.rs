@@ -41,7 +41,7 @@ impl FeatureLevel {
     /// The level of releases that send none.
     pub const FIRST: Self = Self(1);
     /// The newest level that this program knows.
-    pub const NEWEST: Self = Self(4);
+    pub const NEWEST: Self = Self(5);
 
     /// Whether a node of this level can read what the feature writes.
     pub fn knows(self, feature: Feature) -> bool {
@@ -192,6 +192,16 @@ pub enum Feature {
     /// Nodes know further dynamic settings, such as the default of `cleanup.policy`. They also
     /// compare the values that single nodes have for a setting that must be equal.
     FurtherSettings,
+    /// Each disk has a record of how far its open segments have reached.
+    RecordedEnds,
+    /// The metadata remembers deletions, and disks have a quarantine.
+    Quarantine,
+    /// The cluster remembers how far the disk of each node has come, and recognises an older one.
+    DiskHistory,
+    /// A damaged range inside a segment can be given up.
+    DamagedRanges,
+    /// A follower can ask the leader to roll an open segment that is damaged on its disk.
+    DamageRolls,
 }
 
 impl Feature {
@@ -243,6 +253,11 @@ impl Feature {
             | Self::Replacements
             | Self::FurtherSettings
             | Self::KeptFiles => FeatureLevel(4),
+            Self::RecordedEnds
+            | Self::Quarantine
+            | Self::DiskHistory
+            | Self::DamagedRanges
+            | Self::DamageRolls => FeatureLevel(5),
         }
     }
 }
