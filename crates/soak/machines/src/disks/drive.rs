@@ -12,10 +12,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use walrus_storage::{
-    disk::{Disk as _, SimDisk, SimFaults},
-    store::read_log,
-};
+use walrus_storage::disk::{Disk as _, SimDisk, SimFaults};
 use walrus_types::chance::Chance;
 
 use crate::timeline::Timeline;
@@ -116,20 +113,6 @@ impl Drive {
     /// The file does not exist.
     pub fn content(&self, path: &Path) -> io::Result<Vec<u8>> {
         self.disk().content(path)
-    }
-
-    /// The bytes of a segment's log, including those that lie in kept files. `log` is
-    /// `<store>/<topic>/<partition>/<name>`.
-    ///
-    /// # Errors
-    /// The file does not exist.
-    pub fn log_content(&self, log: &Path) -> io::Result<Vec<u8>> {
-        let store = log.ancestors().nth(3).ok_or(io::ErrorKind::InvalidInput)?;
-        let file = read_log(Arc::new(self.disk()), store, log)?;
-        let bytes = usize::try_from(file.len_bytes()?).map_err(io::Error::other)?;
-        let mut content = vec![0; bytes];
-        file.read_at(&mut content, 0)?;
-        Ok(content)
     }
 
     /// Flips the bits `mask` of a byte, on the drive and in the page cache.

@@ -5,8 +5,6 @@ mod bucket;
 #[cfg(test)]
 mod drives;
 #[cfg(test)]
-mod kept_files;
-#[cfg(test)]
 mod network;
 #[cfg(test)]
 mod support;

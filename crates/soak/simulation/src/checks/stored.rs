@@ -1,7 +1,7 @@
 //! What the drives and the bucket have of a segment.
 //!
 //! This reads the simulated drives directly, so it takes no time and no node notices it. It does not
-//! see batches that are only in the write-ahead log, unless their log has extents there.
+//! see batches that are only in the write-ahead log.
 
 use std::{collections::BTreeMap, path::PathBuf, rc::Rc, sync::Arc};
 
@@ -86,7 +86,7 @@ impl Files {
             }
             let Directory { drive, paths, .. } = directory;
             let path_of = |extension: &str| paths.get(&format!("{stem}.{extension}"));
-            let log = path_of("log").and_then(|path| drive.log_content(path).ok());
+            let log = path_of("log").and_then(|path| drive.content(path).ok());
             let Some(log) = log else { continue };
             let file = path_of("state").and_then(|path| drive.content(path).ok());
             copies.push(Stored {

@@ -1,17 +1,11 @@
 //! Flips a bit in a file of a sealed segment, and waits until its node has repaired the file.
-//!
-//! A byte of a log may lie in a kept file. That has batches of other segments too, but the bit
-//! belongs to one batch, so one other copy is enough to repair it.
 
 use std::rc::Rc;
 
 use walrus_metadata::{Metadata, Sealed, SegmentKey};
 use walrus_types::{SegmentId, chance::Chance};
 
-use super::{
-    extents::{Extents, KeptByte, Place, RECORD_BYTES},
-    redundancy::{self, File, Files, intact_bytes},
-};
+use super::redundancy::{self, File, Files, intact_bytes};
 use crate::{
     node::Node,
     operator::{
@@ -85,11 +79,7 @@ impl Damage {
                 let is_written =
                     files.get(id, FileKind::Log).is_some_and(|log| log.bytes == sealed.bytes)
                         && files.get(id, kind).is_some_and(|file| file.bytes > 0);
-                // Recovery may take a flipped bit there for a torn write, and drop the entries of
-                // other segments with it. `wal.rs` knows where that cannot happen.
-                let is_in_wal =
-                    files.get(id, kind).is_some_and(|file| Extents::of(file).has_some_in_wal());
-                if is_written && !is_in_wal && sealed.bytes > 0 && is_replica(sealed, node) {
+                if is_written && sealed.bytes > 0 && is_replica(sealed, node) {
                     candidates.push(id);
                 }
             }
@@ -104,15 +94,12 @@ impl Damage {
         if kind == FileKind::Log && !has_other_copy(run, metadata, node, segment, &intact) {
             return None;
         }
-        let position = random.below(file.bytes);
+        let at = random.below(file.bytes);
         let mask = 1_u8 << random.below(8);
-        let Place { path, at } = aim(run, file, position, random);
-        file.drive.flip(&path, at, mask).ok()?;
+        let path = &file.path;
+        file.drive.flip(path, at, mask).ok()?;
         tracing::info!(node = node.name(), path = %path.display(), at, mask, %segment, "a bit is flipped");
         let damaged = file.content()?;
-        // Only a record of an extent may be unnecessary: after a copy, the own file has its bytes too.
-        let is_record = path.extension().is_some_and(|extension| extension == "extents");
-        assert!(is_record || damaged != intact, "the bit in {} has missed", path.display());
         Some(Self { node: Rc::clone(node), segment, kind, intact, damaged })
     }
 
@@ -133,19 +120,6 @@ impl Damage {
     }
 }
 
-/// Where a flipped bit damages the byte at `position` of a file.
-fn aim(run: &Run, file: &File, position: u64, random: &mut Chance) -> Place {
-    let Some(KeptByte { byte, record }) = Extents::of(file).find(position) else {
-        return Place { path: file.path.clone(), at: position };
-    };
-    if random.one_in(2) {
-        run.count("flipped bits in kept files", 1);
-        return byte;
-    }
-    run.count("flipped bits in lists of extents", 1);
-    Place { path: record.path, at: record.at + random.below(RECORD_BYTES) }
-}
-
 fn has_other_copy(
     run: &Run,
     metadata: &Metadata,
@@ -153,7 +127,6 @@ fn has_other_copy(
     segment: SegmentId,
     intact: &[u8],
 ) -> bool {
-    // A log gets its length before its extents, so slow drives may all have the same hole.
     if intact_bytes(intact) < intact.len() {
         return false;
     }

@@ -7,7 +7,6 @@
 
 mod clock;
 mod damage;
-mod extents;
 mod loss;
 mod network;
 mod process;

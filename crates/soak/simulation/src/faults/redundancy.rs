@@ -27,7 +27,6 @@ pub(super) struct Files(BTreeMap<PathBuf, File>);
 pub(super) struct File {
     pub(super) drive: Arc<Drive>,
     pub(super) path: PathBuf,
-    /// The length. That of a log includes its holes.
     pub(super) bytes: u64,
 }
 
@@ -35,7 +34,6 @@ pub(super) struct File {
 #[derive(Clone, Copy)]
 enum Measure {
     Length,
-    /// A log has its full length even if it has lost the extents that its holes stand for.
     IntactBatches,
 }
 
@@ -70,17 +68,8 @@ impl Files {
 }
 
 impl File {
-    /// What the node reads. For a log, that includes its bytes in kept files.
     pub(super) fn content(&self) -> Option<Vec<u8>> {
-        if self.has_extension("log") {
-            self.drive.log_content(&self.path).ok()
-        } else {
-            self.drive.content(&self.path).ok()
-        }
-    }
-
-    fn has_extension(&self, wanted: &str) -> bool {
-        self.path.extension().is_some_and(|extension| extension == wanted)
+        self.drive.content(&self.path).ok()
     }
 
     fn measure(&self, measure: Measure) -> u64 {
@@ -122,13 +111,7 @@ pub(crate) async fn replicas_have_their_files(run: &Run) -> Result<(), Failure> 
         let metadata = metadata(run).await?;
         check_files(&run.cluster, &metadata, &earlier, measure)
     };
-    eventually(run, Rule::Recovery, "all listed replicas are complete", attempt).await?;
-    for node in run.cluster.nodes() {
-        let Files(files) = Files::of(&node);
-        let lists = files.values().filter(|file| file.has_extension("extents"));
-        run.count("logs that have used kept files", lists.count() as u64);
-    }
-    Ok(())
+    eventually(run, Rule::Recovery, "all listed replicas are complete", attempt).await
 }
 
 fn check_metadata(cluster: &Cluster, metadata: &Metadata) -> Result<(), String> {

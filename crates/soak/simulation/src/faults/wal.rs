@@ -19,7 +19,6 @@ use walrus_types::{SegmentId, batch, chance::Chance};
 
 use super::{
     damage::{SCRUB_FLAG, is_replica, sealed},
-    extents::{is_wal, little_endian},
     network,
     redundancy::{self, File, Files},
 };
@@ -285,12 +284,11 @@ fn entries(node: &Node, batches: &BTreeMap<Vec<u8>, Batch>) -> Vec<Entry> {
     entries
 }
 
-/// The groups on a drive, by the id of their ring. Some turns of a log may be in kept files, which
-/// have another directory than the ring.
+/// The groups on a drive, by the id of their ring.
 fn logs(drive: &Drive) -> BTreeMap<u64, Vec<Group>> {
     let mut logs: BTreeMap<u64, Vec<Group>> = BTreeMap::new();
     for (path, _) in drive.files() {
-        if !is_wal(&path) {
+        if path.extension().is_none_or(|extension| extension != "wal") {
             continue;
         }
         let Ok(content) = drive.content(&path) else { continue };
@@ -353,6 +351,10 @@ impl Group {
         }
         heads
     }
+}
+
+fn little_endian(field: &[u8]) -> u64 {
+    field.iter().rev().fold(0, |sum, byte| (sum << 8) | u64::from(*byte))
 }
 
 impl Batch {

@@ -139,8 +139,7 @@ pub(crate) enum Fault {
         for_ms: u64,
     },
     /// Flips a bit in a file of a sealed segment. `seed` picks the segment and the bit. Unless the
-    /// node has repaired the file after `for_ms`, it is restarted with `--scrub`. If the byte lies in
-    /// a kept file, the bit is flipped there, or in the record of its extent.
+    /// node has repaired the file after `for_ms`, it is restarted with `--scrub`.
     FlipBit {
         target: Target,
         file: FileKind,

@@ -73,11 +73,6 @@ impl Scenario {
         scenario.cluster.settings.insert("raft.replication-connections".to_owned(), connections);
         let threads = pick(random, &["1", "2"]);
         scenario.cluster.settings.insert("compaction.threads".to_owned(), threads.to_owned());
-        // The clients of a run write too little for the default to keep any file.
-        if random.one_in(2) {
-            let settings = &mut scenario.cluster.settings;
-            settings.insert("storage.keep-log-files".to_owned(), "always".to_owned());
-        }
         scenario
     }
 }
