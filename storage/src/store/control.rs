@@ -31,7 +31,7 @@ use walrus_types::batch::crc32c;
 
 use super::{
     entry,
-    segment::{StoreFailed, sizes::in_memory},
+    segment::{StoreFailed, sizes::in_memory, unreadable::is_unreadable},
     shared::Shared,
     unsynced::failed,
 };
@@ -211,7 +211,7 @@ fn save(disk: &dyn Disk, dir: &Path, bytes: &[u8]) -> Result<(), StoreFailed> {
 }
 
 /// Replaces a file's content atomically. The rename is durable when the directory is flushed.
-fn replace(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
+pub(super) fn replace(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
     let fresh = path.with_added_extension("new");
     let file = disk.open(&fresh, OpenMode::Create)?;
     file.set_len_bytes(0)?;
@@ -227,10 +227,13 @@ pub(super) fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Saved> {
     let mut damaged: Vec<PathBuf> = Vec::new();
     for name in NAMES {
         let path = dir.join(name);
-        let Some(bytes) = read(disk, &path)? else {
-            continue;
+        let decoded = match read(disk, &path) {
+            Ok(Some(bytes)) => decode(&bytes),
+            Ok(None) => continue,
+            Err(error) if is_unreadable(&error) => None,
+            Err(error) => return Err(error),
         };
-        match decode(&bytes) {
+        match decoded {
             Some(saved) if best.as_ref().is_none_or(|best| best.number < saved.number) => {
                 best = Some(saved);
             }
@@ -251,7 +254,7 @@ pub(super) fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Saved> {
     }
 }
 
-fn read(disk: &dyn Disk, path: &Path) -> io::Result<Option<Vec<u8>>> {
+pub(super) fn read(disk: &dyn Disk, path: &Path) -> io::Result<Option<Vec<u8>>> {
     let file = match disk.open(path, OpenMode::Read) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         opened => opened?,

@@ -8,17 +8,28 @@ use std::{io, path::Path};
 use super::Store;
 use crate::{
     disk::{Disk, OpenMode},
-    wal::{self, WalOpened},
+    wal::{self, Lsn, WalOpened},
 };
 
 const NAME: &str = "entries-lost";
 
-/// Creates the file if entries may be lost. This must come before the first checkpoint.
-pub(super) fn note(disk: &dyn Disk, dir: &Path, wal: &WalOpened) -> io::Result<()> {
-    if wal.damage.iter().all(|damage| damage.entries_lost == Some(0)) {
-        return Ok(());
+/// Creates the file if entries may be lost, and returns whether they may. A checkpoint has seen that
+/// the WAL was durable `below` a group, so a WAL that ends earlier has gone back in time.
+///
+/// This must come before the first checkpoint.
+pub(super) fn note(disk: &dyn Disk, dir: &Path, wal: &WalOpened, below: Lsn) -> io::Result<bool> {
+    let is_older = wal.next < below;
+    if is_older {
+        tracing::error!(
+            dir = %dir.display(), ends_at = wal.next.0, had_reached = below.0,
+            "the write-ahead log is older than the segment files beside it"
+        );
     }
-    create(disk, dir)
+    let has_lost = is_older || wal.damage.iter().any(|damage| damage.entries_lost != Some(0));
+    if has_lost {
+        create(disk, dir)?;
+    }
+    Ok(has_lost)
 }
 
 fn create(disk: &dyn Disk, dir: &Path) -> io::Result<()> {

@@ -7,7 +7,8 @@
 //! behind it. Large batches skip the WAL (`direct/`), and those of busy partitions stay in its
 //! files (`kept/`). `recovery.rs` replays the WAL at a start.
 //! `budget.rs` limits memory, `reserve.rs` the use of the disk, `files.rs` the open files.
-//! `being_read.rs` serves readers that lag. `control.rs` stores control records.
+//! `being_read.rs` serves readers that lag. `control.rs` stores control records, and
+//! `reached.rs` the ends of open segments.
 //! `remove.rs` deletes segments, `pruned.rs` has the status of deletions, and `retained.rs` keeps
 //! the files of pruned segments for a grace time.
 //!
@@ -33,6 +34,7 @@ mod pages;
 mod present;
 mod progress;
 mod pruned;
+mod reached;
 mod recovery;
 mod removal;
 mod remove;
@@ -67,6 +69,7 @@ pub use self::{
     kept::{Keeping, KeptStats, KeptTopics},
     open::{StoreOpenError, StoreOpened},
     pruned::{DeletionStats, LEFTOVERS_MAX, Leftover, PrunedHeld},
+    reached::Reached,
     recovery::Damage,
     removal::Removal,
     remove::RemoveError,

@@ -15,6 +15,7 @@ use super::{
     kept::Logs,
     lost_entries,
     progress::Progress,
+    reached::{self, Ends},
     recovery::{Finished, Recovered, Replay},
     segment::{ReadError, Segment},
     shared::{Parts, Shared},
@@ -23,7 +24,7 @@ use super::{
 };
 use crate::{
     disk::Disk,
-    wal::{KeptDir, Replayed, Wal, WalDriver, WalOpenError, WalOpened},
+    wal::{self, KeptDir, Replayed, Wal, WalDriver, WalOpenError, WalOpened},
 };
 
 /// What [`Store::open`](super::Store::open) found.
@@ -119,11 +120,21 @@ fn open_with<D>(
         path: dir.to_path_buf(),
         source,
     })?;
-    let mut replay = Replay::new(&disk, dir, &config, &files, controls);
+    let mut ends = reached::Saved::load(&*disk, dir);
+    // The owner may remove the WAL of a closed store: see `Store::note_missing_wal`.
+    if !wal::exists(&*disk, wal_dir).map_err(io_error)? {
+        ends.forget_wal(&*disk, dir).map_err(io_error)?;
+    }
+    let durable_below = ends.below;
+    let mut replay = Replay::new(&disk, dir, &config, &files, controls, ends);
     let (wal, driver, wal_opened) = open_wal(device, &kept_dir, &mut |entry| replay.take(&entry))?;
     kept.after_recovery(&wal.kept().ids());
-    lost_entries::note(&*disk, dir, &wal_opened).map_err(io_error)?;
-    let mut finished = replay.finish().map_err(io_error)?;
+    let lost = lost_entries::note(&*disk, dir, &wal_opened, durable_below).map_err(io_error)?;
+    let mut finished = replay.finish(lost).map_err(io_error)?;
+    if wal_opened.next < durable_below {
+        finished.ends.forget_wal(&*disk, dir).map_err(io_error)?;
+    }
+    let ends = Ends::new(std::mem::take(&mut finished.ends));
     let (controls, is_new_wal) =
         Controls::recovered(std::mem::take(&mut finished.controls), wal_opened.next);
     let progress = Progress::new(config.flush_bytes, finished.last);
@@ -140,6 +151,7 @@ fn open_with<D>(
         files,
         progress,
         controls,
+        ends,
         inline,
     }));
     if is_new_wal {

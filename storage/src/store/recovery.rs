@@ -7,7 +7,8 @@
 //! the last one. Batches that were written directly are checked in the file instead.
 //!
 //! Missing entries in the WAL, or a file that is too short, are damage: the store reports the
-//! offsets, and reads of them fail. The store starts all the same.
+//! offsets, and reads of them fail. The store starts all the same. If the WAL has lost its last
+//! entries and the file has their batches, these stay.
 
 use std::{
     collections::BTreeMap,
@@ -20,10 +21,11 @@ use bytes::Bytes;
 use walrus_types::{Offset, SegmentId, batch::BatchHeader};
 
 use super::{
-    StoreConfig,
+    Removal, StoreConfig,
     control::Saved,
     entry::{self, Head},
     files::OpenFiles,
+    reached,
     segment::{
         StoreFailed,
         index::{Index, Spot},
@@ -36,6 +38,7 @@ use super::{
 };
 use crate::{
     disk::Disk,
+    planted,
     wal::{Lsn, Replayed, ReplayedBody},
 };
 
@@ -64,6 +67,7 @@ pub(super) struct Replay<'a> {
     files: &'a OpenFiles,
     segments: BTreeMap<SegmentId, Recovering>,
     controls: Saved,
+    ends: reached::Saved,
     /// The newest state of each segment that has one in the WAL.
     states: BTreeMap<SegmentId, Bytes>,
     unsynced: Unsynced,
@@ -117,6 +121,7 @@ impl<'a> Replay<'a> {
         config: &'a StoreConfig,
         files: &'a OpenFiles,
         controls: Saved,
+        ends: reached::Saved,
     ) -> Self {
         Self {
             disk,
@@ -125,6 +130,7 @@ impl<'a> Replay<'a> {
             files,
             segments: BTreeMap::new(),
             controls,
+            ends,
             states: BTreeMap::new(),
             unsynced: Unsynced::default(),
             last: Lsn::ZERO,
@@ -164,9 +170,9 @@ impl<'a> Replay<'a> {
             }
             Head::Prune { segment } => self.prune(segment),
             Head::RemovePartition(partition) => self
-                .remove(|id| id.partition == partition, &path::partition_dir(self.dir, partition)),
+                .remove(Removal::Partition(partition), &path::partition_dir(self.dir, partition)),
             Head::RemoveTopic(topic) => {
-                self.remove(|id| id.partition.topic == topic, &path::topic_dir(self.dir, topic))
+                self.remove(Removal::Topic(topic), &path::topic_dir(self.dir, topic))
             }
             Head::Control { key } => {
                 let saved = self.controls.records.get(&key).map_or(Lsn::ZERO, |(_, lsn)| *lsn);
@@ -332,6 +338,7 @@ impl<'a> Replay<'a> {
     fn prune(&mut self, id: SegmentId) -> io::Result<()> {
         self.segments.remove(&id);
         self.states.remove(&id);
+        self.ends.forget(Removal::Segment(id));
         self.files.forget(id);
         for kind in FileKind::ALL {
             ignore_missing(self.disk.remove_file(&path::file(self.dir, id, kind)))?;
@@ -340,7 +347,9 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    fn remove(&mut self, goes: impl Fn(&SegmentId) -> bool, dir: &Path) -> io::Result<()> {
+    fn remove(&mut self, what: Removal, dir: &Path) -> io::Result<()> {
+        let goes = |id: &SegmentId| what.covers(*id);
+        self.ends.forget(what);
         self.segments.retain(|id, _| !goes(id));
         self.states.retain(|id, _| !goes(id));
         drop(self.files.forget_where(goes));
@@ -391,14 +400,46 @@ impl<'a> Replay<'a> {
     }
 
     /// Ends the replay: truncates the files, and creates the state of each segment.
-    pub(super) fn finish(mut self) -> io::Result<Finished> {
+    pub(super) fn finish(mut self, has_lost_entries: bool) -> io::Result<Finished> {
         self.write_all_out()?;
         let mut recovered = Vec::new();
-        for (id, segment) in std::mem::take(&mut self.segments) {
+        for (id, mut segment) in std::mem::take(&mut self.segments) {
+            self.keep_later_batches(id, &mut segment, has_lost_entries)?;
             recovered.push(self.finish_segment(id, segment)?);
         }
-        let Self { controls, unsynced, last, last_removal, written, states, .. } = self;
-        Ok(Finished { recovered, controls, states, unsynced, last, last_removal, written })
+        let Self { controls, ends, unsynced, last, last_removal, written, states, .. } = self;
+        Ok(Finished { recovered, controls, ends, states, unsynced, last, last_removal, written })
+    }
+
+    /// Extends a segment by the intact batches that its file has after the last entry in the WAL.
+    ///
+    /// Only a direct write reaches the file before it is durable in the WAL. Any other batch there
+    /// may have been acknowledged, and its entry is lost.
+    fn keep_later_batches(
+        &mut self,
+        id: SegmentId,
+        segment: &mut Recovering,
+        has_lost_entries: bool,
+    ) -> io::Result<()> {
+        let end = segment.end.position;
+        let is_no_longer = segment.file_bytes.is_some_and(|bytes| bytes <= end);
+        if segment.was_cut || is_no_longer || planted::is("replay-cuts-later-batches") {
+            return Ok(());
+        }
+        let Some(file) = self.files.get(id)? else { return Ok(()) };
+        let mut limit = file.len_bytes()?;
+        if segment.was_announced && !has_lost_entries {
+            limit = limit.min(self.ends.get(id).map_or(0, |reached| reached.bytes));
+        }
+        if limit <= end {
+            return Ok(());
+        }
+        let log = Log { file: &*file, epoch: id.epoch, limit, end: None };
+        let scanned = log.scan(segment.end, &mut |spot, _| segment.index.note(spot))?;
+        let why = "entries are missing at the end of the write-ahead log";
+        segment.gaps.push(Gap { from: Some(segment.end), to: scanned.end, why });
+        segment.end = scanned.end;
+        Ok(())
     }
 
     fn finish_segment(&mut self, id: SegmentId, segment: Recovering) -> io::Result<Recovered> {
@@ -457,6 +498,7 @@ impl<'a> Replay<'a> {
 pub(super) struct Finished {
     pub(super) recovered: Vec<Recovered>,
     pub(super) controls: Saved,
+    pub(super) ends: reached::Saved,
     /// The newest state of each segment that has one in the WAL.
     pub(super) states: BTreeMap<SegmentId, Bytes>,
     pub(super) unsynced: Unsynced,

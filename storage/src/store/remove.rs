@@ -86,6 +86,7 @@ impl Store {
     fn remove(&self, what: Removal, keep_at: Option<TimestampMs>) -> Result<(), RemoveError> {
         let shared = self.shared();
         shared.mark_pruned_where(|there| what.covers(*there));
+        shared.ends.forget(what);
         let recorded = shared.record(what);
         let kept = match (what, keep_at) {
             (Removal::Segment(id), Some(at)) => shared.keep_log(id, at),

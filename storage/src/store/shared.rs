@@ -27,6 +27,7 @@ use super::{
     present::Present,
     progress::Progress,
     pruned::Deletions,
+    reached::Ends,
     reserve::Reserve,
     retained::Retained,
     segment::{
@@ -72,6 +73,7 @@ pub(crate) struct Shared {
     pub(crate) internal: RwLock<HashSet<TopicId>>,
     pub(crate) progress: Progress,
     pub(super) controls: Controls,
+    pub(crate) ends: Ends,
     /// Held by the writer while it writes a segment's files. A deletion takes it once after it
     /// has marked the segments, to wait for the writer.
     pub(crate) writing: Mutex<()>,
@@ -102,6 +104,7 @@ pub(super) struct Parts {
     pub(super) files: OpenFiles,
     pub(super) progress: Progress,
     pub(super) controls: Controls,
+    pub(crate) ends: Ends,
     pub(super) inline: bool,
 }
 
@@ -117,6 +120,7 @@ impl Shared {
             files,
             progress,
             controls,
+            ends,
             inline,
         } = parts;
         Self {
@@ -139,6 +143,7 @@ impl Shared {
             internal: RwLock::default(),
             progress,
             controls,
+            ends,
             writing: Mutex::new(()),
             writing_directly: Mutex::new(()),
             closed: AtomicBool::new(false),

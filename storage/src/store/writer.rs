@@ -149,9 +149,10 @@ impl Writer {
         !self.list.is_empty()
     }
 
-    /// Whether a checkpoint has something to make durable: files, directories or control records.
+    /// Whether a checkpoint has something to make durable: files, directories, control records or ends.
     pub(super) fn has_unsynced(&self) -> bool {
-        !self.unsynced.is_empty() || self.shared.controls.has_changed()
+        let Shared { controls, ends, .. } = &*self.shared;
+        !self.unsynced.is_empty() || controls.has_changed() || ends.has_changed()
     }
 
     /// Whether a checkpoint is due because of the written bytes or files.
@@ -196,6 +197,7 @@ impl Writer {
             self.write_piece(segment, may_wait)?
         } {}
         let _writing = shared.writing.lock();
+        segment.record_end();
         self.write_state(segment)?;
         self.write_index(segment, IndexWhen::Worthwhile)
     }
@@ -426,7 +428,8 @@ impl Writer {
 impl Checkpoint {
     /// Flushes the files, then releases the WAL.
     pub(super) fn finish(self, shared: &Shared) -> Result<(), StoreFailed> {
-        let Self { below, unsynced } = self;
+        let Self { below, mut unsynced } = self;
+        shared.save_ends(below, &mut unsynced)?;
         unsynced.sync(&*shared.disk)?;
         shared.save_controls()?;
         // A failed flush of a direct write or of a copy may have lost bytes of this checkpoint.

@@ -8,12 +8,15 @@ use std::{fmt, io, sync::Arc};
 use walrus_types::{Offset, hash::Hasher};
 
 use super::{
-    ReadError, Segment, index_file,
+    ReadError, Segment,
+    index::Spot,
+    index_file,
     path::{self, FileKind},
     scan::{Judged, Log, judge},
     sizes::{in_file, in_memory},
     state::IndexFile,
     state_file,
+    unreadable::read_readable,
 };
 use crate::disk::{DiskFile, OpenMode};
 
@@ -81,27 +84,39 @@ impl Segment {
         if written.is_some_and(|written| written < known.end.position) {
             return Ok(None);
         }
+        self.check_up_to(known.end, known.end_damaged).map(Some)
+    }
+
+    /// Begins a check of the batches that are in the file now, also while others are appended.
+    ///
+    /// # Errors
+    /// As [`Segment::check`].
+    pub fn check_written(self: &Arc<Self>) -> Result<Check, ReadError> {
+        let known = self.known()?;
+        let written = self.state.lock().written_end().unwrap_or(known.end);
+        self.check_up_to(written, known.end_damaged)
+    }
+
+    fn check_up_to(self: &Arc<Self>, end: Spot, end_damaged: bool) -> Result<Check, ReadError> {
         let path = path::file(&self.shared.dir, self.id, FileKind::Log);
         let file = match self.shared.kept.open_for_check(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             opened => Some(opened.map_err(|source| self.io_error(source))?),
         };
-        let mut end = Boundary { offset: known.end.offset, position: known.end.position };
-        if known.end_damaged
-            && let Some(file) = &file
-        {
+        let mut end = Boundary { offset: end.offset, position: end.position };
+        if end_damaged && let Some(file) = &file {
             end.position = file.len_bytes().map_err(|source| self.io_error(source))?;
         }
-        Ok(Some(Check {
+        Ok(Check {
             segment: Arc::clone(self),
             file,
             next: Boundary { offset: self.id.base, position: 0 },
             end,
-            is_end_known: !known.end_damaged,
+            is_end_known: !end_damaged,
             window: Vec::new(),
             hasher: Hasher::default(),
             found: Checked::default(),
-        }))
+        })
     }
 
     /// Overwrites a sealed log from `at` on with `batches` from another replica, and flushes it.
@@ -210,8 +225,8 @@ impl Segment {
 }
 
 impl Check {
-    /// Checks about a megabyte, and returns its size; `None` at the end. Blocks on the disk. What
-    /// cannot be read counts as damaged, with all that follows.
+    /// Checks about a megabyte, and returns its size; `None` at the end. Blocks on the disk. If
+    /// more than a few sectors cannot be read, all that follows counts as damaged.
     pub fn step(&mut self) -> Option<u64> {
         let from = self.next.position;
         if from >= self.end.position {
@@ -240,7 +255,7 @@ impl Check {
         let mut wanted = STEP_BYTES;
         loop {
             self.window.resize(wanted.min(in_memory(limit - start)), 0);
-            let read = file.read_at(&mut self.window, start)?;
+            let read = read_readable(&**file, &mut self.window, start)?;
             let stopped = loop {
                 let rest = &self.window[in_memory(self.next.position - start)..read];
                 match judge(rest, self.next.offset, epoch, limit - self.next.position) {

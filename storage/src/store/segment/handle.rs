@@ -20,6 +20,7 @@ use super::{
     error::{ReadError, StoreFailed},
     hold::Holders,
     path::{self, FileKind},
+    reach::Committed,
     state::{Known, State, TailBatch, Work},
     state_file,
 };
@@ -43,6 +44,7 @@ pub struct Segment {
     pub(super) is_compaction: AtomicBool,
     /// See [`Segment::mark_as_copy`].
     pub(super) is_copy: AtomicBool,
+    pub(super) committed: Committed,
 }
 
 /// The extent of a segment.
@@ -109,6 +111,7 @@ impl Segment {
             holders,
             is_compaction: false.into(),
             is_copy: false.into(),
+            committed: Committed::new(id.base),
         }
     }
 

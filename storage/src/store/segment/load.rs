@@ -2,7 +2,8 @@
 //!
 //! The index footer has the extent of a sealed segment. An open segment is as long as its file,
 //! because recovery has removed what the WAL does not confirm. Its index is read from the index
-//! file, and the rest of the log is scanned, with a check of every batch.
+//! file, and the rest of the log is scanned, with a check of every batch. If it is shorter than the
+//! record of ends says, it has lost batches.
 
 use std::io;
 
@@ -15,7 +16,9 @@ use super::{
     path::{self, FileKind},
     scan::{Log, Scanned},
     state::{IndexFile, Known, Work},
+    unreadable::{check_readable, is_unreadable},
 };
+use crate::{disk::DiskFile, store::Removal};
 
 impl Segment {
     /// Loads the segment's extent and index into memory if they are not there; may read the disk.
@@ -79,6 +82,7 @@ impl Segment {
             let mut state = self.state.lock();
             state.known = Some(Known::empty(self.id.base));
             self.work(&mut state);
+            self.compare_with_record(&Known::empty(self.id.base));
             return Ok(());
         };
         let bytes = file.len_bytes()?;
@@ -89,8 +93,7 @@ impl Segment {
         let mut work = Box::new(Work::at_rest(bytes, interval));
         let mut known = None;
         if sealed.is_none() {
-            let log = Log { file: &*file, epoch: self.id.epoch, limit: bytes, end: None };
-            let Scanned { end, end_unknown, .. } = self.index_log(&log, &stored, &mut work)?;
+            let Scanned { end, end_unknown, .. } = self.find_end(&*file, &stored, &mut work)?;
             // The bytes after the damage stay in the file but do not belong to the segment.
             work.durable = end.position;
             work.written = end.position;
@@ -124,8 +127,44 @@ impl Segment {
             state.work = Some(work);
             debug_assert!(state.check());
             self.shared.progress.loaded(self.id);
+            self.compare_with_record(&known);
         }
         Ok(())
+    }
+
+    /// Scans the log of a segment without a footer, and builds its index in `work`.
+    fn find_end(
+        &self,
+        file: &dyn DiskFile,
+        stored: &Stored,
+        work: &mut Work,
+    ) -> io::Result<Scanned> {
+        let limit = work.written;
+        let mut log = Log { file, epoch: self.id.epoch, limit, end: None };
+        let scanned = self.index_log(&log, stored, work)?;
+        if !scanned.end_unknown {
+            return Ok(scanned);
+        }
+        let Err(unreadable) = check_readable(file, scanned.end.position, limit) else {
+            return Ok(scanned);
+        };
+        // The disk may read these bytes tomorrow, so they must not be cut off as a damaged end.
+        let reached = self.shared.ends.get(self.id).filter(|reached| reached.bytes == limit);
+        let reached = reached.ok_or(unreadable)?;
+        self.shared.note_damage(self.id);
+        log.end = Some(reached.end);
+        let mut scanned = self.index_log(&log, stored, work)?;
+        scanned.end.max_before = reached.max_timestamp;
+        Ok(scanned)
+    }
+
+    /// Reports an open segment that has lost batches. A sealed one needs no record of its end.
+    fn compare_with_record(&self, known: &Known) {
+        if known.sealed {
+            self.shared.ends.forget(Removal::Segment(self.id));
+        } else if self.shared.ends.note_if_short(self.id, known.end.offset) {
+            self.shared.note_damage(self.id);
+        }
     }
 
     /// Loads the index of the log before `to`, for a segment whose extent is known.
@@ -201,7 +240,14 @@ impl Segment {
 
     fn read_index_file(&self) -> io::Result<Stored> {
         let path = path::file(&self.shared.dir, self.id, FileKind::Index);
-        let bytes = self.shared.read_whole(&path, index_file::FILE_BYTES_MAX)?;
+        let bytes = match self.shared.read_whole(&path, index_file::FILE_BYTES_MAX) {
+            // The log is scanned instead, and the scrubber has the index written again.
+            Err(error) if is_unreadable(&error) => {
+                self.shared.note_damage(self.id);
+                None
+            }
+            outcome => outcome?,
+        };
         Ok(bytes.map(|bytes| index_file::decode(self.id, &bytes)).unwrap_or_default())
     }
 

@@ -17,6 +17,7 @@ use super::{
     scan::{Judged, Log, judge},
     sizes::{in_file, in_memory},
     state::Work,
+    unreadable::{is_unreadable, read_readable},
 };
 use crate::disk::DiskFile;
 
@@ -234,7 +235,12 @@ impl Segment {
         let Some(file) = opened else {
             return Ok(if cached { FromFile::WouldBlock } else { FromFile::Bad(part.start) });
         };
-        self.read_batches(&*file, wanted, part, cached).map_err(|source| self.io_error(source))
+        self.read_batches(&*file, wanted, part, cached).map_err(|source| {
+            if is_unreadable(&source) {
+                self.shared.note_damage(self.id);
+            }
+            self.io_error(source)
+        })
     }
 
     /// Reads the wanted batches from `file`. If `cached`, it does not wait for the disk.
@@ -255,9 +261,13 @@ impl Segment {
             let mut buffer = self.shared.buffers.take(length);
             let target = &mut buffer.as_mut()[..length];
             let read = if cached {
-                file.read_at_cached(target, start.position)?
+                match file.read_at_cached(target, start.position) {
+                    // A read that may wait finds out which batches are affected.
+                    Err(error) if is_unreadable(&error) => None,
+                    outcome => outcome?,
+                }
             } else {
-                Some(file.read_at(target, start.position)?)
+                Some(read_readable(file, target, start.position)?)
             };
             let Some(read) = read else {
                 return Ok(FromFile::WouldBlock);

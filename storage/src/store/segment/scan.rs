@@ -15,6 +15,7 @@ use walrus_types::{
 use super::{
     index::Spot,
     sizes::{in_file, in_memory},
+    unreadable::read_readable,
 };
 use crate::disk::DiskFile;
 
@@ -146,7 +147,7 @@ impl Log<'_> {
     /// header leads to the next batch.
     fn step_over(&self, expected: Offset, position: u64) -> io::Result<Option<(Offset, u64)>> {
         let mut head = [0; HEADER_BYTES];
-        if self.file.read_at(&mut head, position)? < HEADER_BYTES {
+        if read_readable(self.file, &mut head, position)? < HEADER_BYTES {
             return Ok(None);
         }
         let Some(header) = plausible(&head, self.epoch, self.limit - position) else {
@@ -161,7 +162,7 @@ impl Log<'_> {
             let agrees = self.end.is_none_or(|known| known == end);
             return Ok(agrees.then_some((end, next)));
         }
-        let whole = self.file.read_at(&mut head, next)? == HEADER_BYTES;
+        let whole = read_readable(self.file, &mut head, next)? == HEADER_BYTES;
         let follows = plausible(&head, self.epoch, self.limit - next)
             .is_some_and(|header| whole && header.base_offset == end);
         Ok(follows.then_some((end, next)))
@@ -196,7 +197,7 @@ impl Log<'_> {
     /// The base offset of the batch at `position`, if it is intact and lies after `expected`.
     fn good_past(&self, expected: Offset, position: u64) -> io::Result<Option<Offset>> {
         let mut head = [0; HEADER_BYTES];
-        if self.file.read_at(&mut head, position)? < HEADER_BYTES {
+        if read_readable(self.file, &mut head, position)? < HEADER_BYTES {
             return Ok(None);
         }
         let room = self.limit - position;
@@ -208,7 +209,7 @@ impl Log<'_> {
             return Ok(None);
         }
         let mut whole = vec![0; header.batch_bytes];
-        let read = self.file.read_at(&mut whole, position)?;
+        let read = read_readable(self.file, &mut whole, position)?;
         Ok((read == whole.len() && batch::check_crc(&whole).is_ok()).then_some(header.base_offset))
     }
 }
@@ -228,7 +229,7 @@ impl Window {
             let length = WINDOW_BYTES.max(needed);
             let length = length.min(in_memory(log.limit - position));
             self.bytes.resize(length, 0);
-            let read = log.file.read_at(&mut self.bytes, position)?;
+            let read = read_readable(log.file, &mut self.bytes, position)?;
             self.bytes.truncate(read);
             self.held = position..position + in_file(read);
         }

@@ -132,7 +132,8 @@ impl Stores {
         self.0.write().lost = lost;
     }
 
-    /// Replaces the segments that may have lost their last batches with entries of a WAL.
+    /// Replaces the segments that may have lost batches beyond the end that they have
+    /// [reached](Stores::reached).
     pub fn set_maybe_short(&self, segments: BTreeSet<SegmentId>) {
         self.0.write().maybe_short = segments;
     }

@@ -1,0 +1,263 @@
+//! The record of ends: how far each open segment has been durable.
+//!
+//! The WAL forgets a quiet segment within seconds. A file that is missing or shorter afterwards
+//! would look like a segment that never had those batches. So each checkpoint saves the ends that
+//! have changed before it releases the WAL, in the same flush as the segment files.
+//!
+//! An end never goes down, not by a truncation either. It is forgotten when the seal of its segment
+//! is durable, or when the segment is deleted. `reached/file.rs` has the format.
+
+mod file;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+};
+
+use parking_lot::Mutex;
+use walrus_types::{Offset, SegmentId, TimestampMs};
+
+pub(super) use self::file::Saved;
+use self::file::{Block, NAMES};
+use super::{
+    Removal, Store, Stores,
+    segment::{
+        StoreFailed,
+        index::Spot,
+        path::{self, FileKind},
+        sizes::in_file,
+    },
+    shared::Shared,
+    unsynced::{Unsynced, failed},
+};
+use crate::{disk::OpenMode, planted, wal::Lsn};
+
+/// The files are written again when they have twice the size that all ends need, and this much.
+const REWRITE_BYTES_MIN: u64 = 256 << 10;
+
+/// Further short segments are listed when they are loaded again.
+const SHORT_MAX: usize = 1024;
+
+/// How far an open segment has been durable on this disk, whatever its file has now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Reached {
+    /// The offset after the last batch.
+    pub end: Offset,
+    /// The length of the log up to `end`.
+    pub bytes: u64,
+    /// The greatest timestamp of the batches.
+    pub max_timestamp: TimestampMs,
+    /// The greatest offset of [`Segment::note_committed`](crate::segment::Segment::note_committed),
+    /// but at most `end`.
+    pub committed: Offset,
+}
+
+/// The ends of a store's open segments.
+#[derive(Debug)]
+pub(crate) struct Ends {
+    known: Mutex<Known>,
+    /// Held during a save.
+    files: Mutex<Files>,
+}
+
+#[derive(Debug, Default)]
+struct Known {
+    ends: BTreeMap<SegmentId, Reached>,
+    /// The segments whose end has changed or was forgotten since the last save.
+    changed: BTreeSet<SegmentId>,
+    /// Segments that were shorter than their record when they were loaded, with the end that they had.
+    short: BTreeMap<SegmentId, Offset>,
+}
+
+#[derive(Debug)]
+struct Files {
+    saves: u64,
+    /// The length of both files. `None` until this process has written them, because what it has
+    /// found may be torn, or intact only in the page cache.
+    bytes: Option<u64>,
+}
+
+impl Ends {
+    pub(super) fn new(saved: Saved) -> Self {
+        let known = Known { ends: saved.ends, changed: saved.forgotten, ..Known::default() };
+        let files = Files { saves: saved.number, bytes: None };
+        Self { known: Mutex::new(known), files: Mutex::new(files) }
+    }
+
+    pub(crate) fn get(&self, id: SegmentId) -> Option<Reached> {
+        self.known.lock().ends.get(&id).copied()
+    }
+
+    /// Records that the segment is durable up to `end`.
+    pub(crate) fn raise(&self, id: SegmentId, end: Spot) {
+        let mut known = self.known.lock();
+        let before = known.ends.get(&id).copied();
+        if end.offset <= before.map_or(id.base, |before| before.end) {
+            return;
+        }
+        assert!(end.position > 0, "{id} has no bytes, but ends at {}", end.offset);
+        let reached = Reached {
+            end: end.offset,
+            bytes: end.position,
+            max_timestamp: end.max_before,
+            committed: before.map_or(id.base, |before| before.committed),
+        };
+        known.ends.insert(id, reached);
+        known.changed.insert(id);
+    }
+
+    /// Records a high watermark for a segment that has an end here.
+    pub(crate) fn raise_committed(&self, id: SegmentId, committed: Offset) {
+        let known = &mut *self.known.lock();
+        let Some(reached) = known.ends.get_mut(&id) else { return };
+        let committed = committed.min(reached.end);
+        if committed > reached.committed {
+            reached.committed = committed;
+            known.changed.insert(id);
+        }
+    }
+
+    pub(crate) fn forget(&self, what: Removal) {
+        let known = &mut *self.known.lock();
+        forget(&mut known.ends, &mut known.changed, what);
+    }
+
+    /// Compares a segment that was just loaded with its record. Returns whether it lacks batches.
+    pub(crate) fn note_if_short(&self, id: SegmentId, end: Offset) -> bool {
+        let mut known = self.known.lock();
+        let is_short = known.ends.get(&id).is_some_and(|reached| end < reached.end);
+        if is_short && known.short.len() < SHORT_MAX {
+            known.short.insert(id, end);
+        }
+        is_short
+    }
+
+    /// Whether the next checkpoint has something to save.
+    pub(super) fn has_changed(&self) -> bool {
+        !self.known.lock().changed.is_empty()
+    }
+}
+
+/// Removes the ends that `what` covers, and adds their segments to `forgotten`.
+fn forget(
+    ends: &mut BTreeMap<SegmentId, Reached>,
+    forgotten: &mut BTreeSet<SegmentId>,
+    what: Removal,
+) {
+    if let Removal::Segment(id) = what {
+        if ends.remove(&id).is_some() {
+            forgotten.insert(id);
+        }
+        return;
+    }
+    for (id, _reached) in ends.extract_if(.., |id, _| what.covers(*id)) {
+        forgotten.insert(id);
+    }
+}
+
+impl Shared {
+    /// Saves the ends that have changed, for a checkpoint that releases the WAL `below` a group.
+    /// They are durable when `unsynced` is flushed.
+    pub(super) fn save_ends(&self, below: Lsn, unsynced: &mut Unsynced) -> Result<(), StoreFailed> {
+        if !self.ends.has_changed() || planted::is("ends-not-saved") {
+            return Ok(());
+        }
+        let mut files = self.ends.files.lock();
+        let needed_bytes = file::block_bytes(self.ends.known.lock().ends.len());
+        let bytes_max = REWRITE_BYTES_MIN.max(2 * needed_bytes);
+        let Some(at) = files.bytes.filter(|bytes| *bytes < bytes_max) else {
+            unsynced.add_dir(self.dir.clone());
+            return self.rewrite_ends(&mut files, below);
+        };
+        files.saves += 1;
+        let mut block = Block::new(files.saves, below);
+        {
+            let known = &mut *self.ends.known.lock();
+            for id in std::mem::take(&mut known.changed) {
+                block.push(id, known.ends.get(&id));
+            }
+        }
+        let block = block.finish();
+        let mut bytes = Some(at + in_file(block.len()));
+        for name in NAMES {
+            let path = self.dir.join(name);
+            let not_written = |source| failed(&path, "written", source);
+            let file = self.disk.open(&path, OpenMode::Create).map_err(not_written)?;
+            if file.len_bytes().map_err(not_written)? != at {
+                // Somebody else has deleted or changed the file, so the next save replaces it.
+                bytes = None;
+            }
+            file.write_at(&block, at).map_err(not_written)?;
+            unsynced.add(path, file);
+        }
+        files.bytes = bytes;
+        Ok(())
+    }
+
+    /// Replaces both files by one block with all ends. The caller flushes the directory.
+    fn rewrite_ends(&self, files: &mut Files, below: Lsn) -> Result<(), StoreFailed> {
+        files.saves += 1;
+        let block = {
+            let mut known = self.ends.known.lock();
+            known.changed.clear();
+            file::encode_all(files.saves, below, &known.ends)
+        };
+        let replaced = file::replace_both(&*self.disk, &self.dir, &block);
+        replaced.map_err(|source| failed(&self.dir.join(NAMES[0]), "written", source))?;
+        files.bytes = Some(in_file(block.len()));
+        Ok(())
+    }
+}
+
+impl Store {
+    /// How far an open segment has been durable here. Does not access the disk.
+    ///
+    /// The background writer raises it, so it may be a moment behind the segment. If it is beyond the
+    /// segment's end and nobody has truncated the segment, its file has lost batches.
+    #[must_use]
+    pub fn reached(&self, id: SegmentId) -> Option<Reached> {
+        self.shared().ends.get(id)
+    }
+
+    /// All segments that have [reached](Store::reached) an end.
+    #[must_use]
+    pub fn all_reached(&self) -> Vec<(SegmentId, Reached)> {
+        let known = self.shared().ends.known.lock();
+        known.ends.iter().map(|(id, reached)| (*id, *reached)).collect()
+    }
+
+    /// Forgets how far a segment has reached. This is for one that was sealed or deleted on another
+    /// disk, or by a version before 0.5.
+    pub fn forget_reached(&self, id: SegmentId) {
+        self.shared().ends.forget(Removal::Segment(id));
+    }
+
+    /// The length of a segment's file, without loading the segment. Blocks on the disk.
+    ///
+    /// # Errors
+    /// The error of the disk. A file that does not exist has no length and is no error.
+    pub fn log_file_bytes(&self, id: SegmentId) -> io::Result<Option<u64>> {
+        let shared = self.shared();
+        match shared.disk.open(&path::file(&shared.dir, id, FileKind::Log), OpenMode::Read) {
+            Ok(file) => file.len_bytes().map(Some),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The segments that were shorter than they had [reached](Store::reached) when they were loaded,
+    /// since the last call. Each has the end that its file had.
+    #[must_use]
+    pub fn take_short(&self) -> Vec<(SegmentId, Offset)> {
+        std::mem::take(&mut self.shared().ends.known.lock().short).into_iter().collect()
+    }
+}
+
+impl Stores {
+    /// As [`Store::reached`]. All disks count, because a segment whose file is gone may have begun
+    /// again on another one.
+    #[must_use]
+    pub fn reached(&self, id: SegmentId) -> Option<Reached> {
+        self.each().filter_map(|store| store.reached(id)).max_by_key(|reached| reached.end)
+    }
+}

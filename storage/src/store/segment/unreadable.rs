@@ -1,0 +1,124 @@
+//! Reads a log in which the disk cannot read some sectors.
+//!
+//! One such sector fails every read that includes it. So the pages are then read one by one, and those
+//! that fail again count as zeros. No checksum matches these, which makes them ordinary damage: the
+//! batches around them stay readable, and healing overwrites them.
+
+use std::io;
+
+use super::sizes::{in_file, in_memory};
+use crate::disk::{ALIGN_BYTES, DiskFile};
+
+/// A disk on which more pages of one read fail is broken as a whole, and each attempt may take seconds.
+const UNREADABLE_PAGES_MAX: usize = 16;
+
+/// As [`DiskFile::read_at`], with zeros for the pages that the disk cannot read.
+pub(super) fn read_readable(file: &dyn DiskFile, buffer: &mut [u8], at: u64) -> io::Result<usize> {
+    let first_error = match file.read_at(buffer, at) {
+        Err(error) if is_unreadable(&error) => error,
+        outcome => return outcome,
+    };
+    let length = in_memory(file.len_bytes()?.saturating_sub(at).min(in_file(buffer.len())));
+    let mut unreadable_pages = 0;
+    let mut done = 0;
+    while done < length {
+        let position = at + in_file(done);
+        let to_page_end = ALIGN_BYTES - in_memory(position % in_file(ALIGN_BYTES));
+        let page = &mut buffer[done..length.min(done + to_page_end)];
+        match file.read_at(page, position) {
+            Ok(read) if read < page.len() => return Ok(done + read),
+            Ok(_whole) => {}
+            Err(error) if !is_unreadable(&error) => return Err(error),
+            Err(_unreadable) if unreadable_pages == UNREADABLE_PAGES_MAX => {
+                return Err(first_error);
+            }
+            Err(_unreadable) => {
+                unreadable_pages += 1;
+                page.fill(0);
+            }
+        }
+        done += page.len();
+    }
+    Ok(done)
+}
+
+/// Whether the disk can read the bytes from `from` to `to`, which a scan has found damaged.
+pub(super) fn check_readable(file: &dyn DiskFile, from: u64, to: u64) -> io::Result<()> {
+    const STEP_BYTES: usize = 256 << 10;
+    let mut buffer = vec![0; STEP_BYTES];
+    for at in (from..to).step_by(STEP_BYTES) {
+        file.read_at(&mut buffer[..STEP_BYTES.min(in_memory(to - at))], at)?;
+    }
+    Ok(())
+}
+
+/// The errors of a bad sector, and of a file system whose own checksum does not match.
+pub(crate) fn is_unreadable(error: &io::Error) -> bool {
+    matches!(error.raw_os_error(), Some(libc::EIO | libc::EBADMSG | libc::ENODATA))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ops::Range;
+
+    use super::*;
+
+    /// A file of ones, in which every read that includes one of the `bad` bytes fails.
+    #[derive(Debug)]
+    struct BadSectors {
+        bytes: u64,
+        bad: Range<u64>,
+        errno: i32,
+    }
+
+    impl DiskFile for BadSectors {
+        fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize> {
+            let end = self.bytes.min(at + in_file(buffer.len()));
+            if at < self.bad.end && self.bad.start < end {
+                return Err(io::Error::from_raw_os_error(self.errno));
+            }
+            let length = in_memory(end.saturating_sub(at));
+            buffer[..length].fill(1);
+            Ok(length)
+        }
+
+        fn read_at_cached(&self, _buffer: &mut [u8], _at: u64) -> io::Result<Option<usize>> {
+            Ok(None)
+        }
+
+        fn write_at(&self, _bytes: &[u8], _at: u64) -> io::Result<()> {
+            Err(io::ErrorKind::Unsupported.into())
+        }
+
+        fn sync(&self) -> io::Result<()> {
+            Err(io::ErrorKind::Unsupported.into())
+        }
+
+        fn len_bytes(&self) -> io::Result<u64> {
+            Ok(self.bytes)
+        }
+
+        fn set_len_bytes(&self, _bytes: u64) -> io::Result<()> {
+            Err(io::ErrorKind::Unsupported.into())
+        }
+    }
+
+    #[test]
+    fn only_the_page_of_a_bad_sector_is_lost() {
+        let file = BadSectors { bytes: 10_000, bad: 5_000..5_512, errno: libc::EIO };
+        let mut buffer = vec![9; 20_000];
+        let read = read_readable(&file, &mut buffer, 100).unwrap();
+        assert!(buffer[..read] == [vec![1; 3_996], vec![0; 4_096], vec![1; 1_808]].concat());
+        assert!(check_readable(&file, 0, 4_096).is_ok());
+        assert!(check_readable(&file, 4_096, 10_000).is_err());
+    }
+
+    #[test]
+    fn a_broken_disk_and_other_errors_never_look_like_damage() {
+        for (bad, errno) in [(0..1 << 20, libc::EIO), (0..1, libc::ENOMEM)] {
+            let file = BadSectors { bytes: 1 << 20, bad, errno };
+            let error = read_readable(&file, &mut vec![0; 1 << 20], 0).unwrap_err();
+            assert_eq!(error.raw_os_error(), Some(errno));
+        }
+    }
+}
