@@ -1,6 +1,7 @@
 //! The store and its disk: direct writes, failing operations, damage.
 
 mod direct;
+mod ends;
 mod failing;
 mod failures;
 mod healing;

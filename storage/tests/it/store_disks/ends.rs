@@ -1,0 +1,223 @@
+//! The record of ends: what a store knows of an open segment whose file or log has lost batches.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use walrus_storage::{
+    disk::{Backend, RealDisk},
+    store::{Store, StoreDriver},
+};
+use walrus_types::{Offset, SegmentId};
+
+use crate::store_support::*;
+
+/// The size of a batch of [`Running::append`].
+const BATCH: u64 = 261;
+
+/// A store without threads. Dropping it is a crash.
+struct Running {
+    store: Store,
+    driver: StoreDriver,
+}
+
+impl Running {
+    fn open(dir: &Path) -> Self {
+        let disk = Arc::new(RealDisk::new(Backend::Blocking));
+        let (store, driver, _) = Store::open_inline(disk, dir, config()).unwrap();
+        Self { store, driver }
+    }
+
+    /// Appends batches of three records.
+    fn append(&mut self, id: SegmentId, batches: usize) {
+        let segment = self.store.segment(id);
+        for _ in 0..batches {
+            let base = segment.end().unwrap().0;
+            segment.append(batch_of(id, base, 3, 200, base), Box::new(drop)).unwrap();
+            while self.driver.step_wal() {}
+        }
+    }
+
+    fn checkpoint(&mut self) {
+        while self.driver.step_wal() {}
+        self.driver.begin_checkpoint().unwrap();
+        self.driver.finish_checkpoint().unwrap();
+    }
+
+    /// Writes elsewhere until the log has forgotten all earlier entries.
+    fn release_log(&mut self) {
+        for _ in 0..3 {
+            self.append(id(99, 0, 1), 1);
+            self.checkpoint();
+        }
+    }
+
+    fn reached_end(&self, id: SegmentId) -> Option<i64> {
+        self.store.reached(id).map(|reached| reached.end.0)
+    }
+}
+
+fn truncate(path: &Path, bytes: u64) {
+    fs::File::options().write(true).open(path).unwrap().set_len(bytes).unwrap();
+}
+
+fn flip(path: &Path, at: u64) {
+    let mut content = fs::read(path).unwrap();
+    content[usize::try_from(at).unwrap()] ^= 1;
+    fs::write(path, content).unwrap();
+}
+
+/// The files of the write-ahead log with their content.
+fn copy_of_log(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    let mut copy = Vec::new();
+    for entry in fs::read_dir(dir.join("wal")).unwrap() {
+        let path = entry.unwrap().path();
+        let content = fs::read(&path).unwrap();
+        copy.push((path, content));
+    }
+    copy
+}
+
+#[test]
+fn a_segment_whose_file_has_lost_batches_is_known_to_be_short_after_a_crash() {
+    type Case = (&'static str, fn(&Path), Option<i64>);
+    let cases: [Case; 5] = [
+        ("intact", |_| {}, None),
+        ("deleted", |log| fs::remove_file(log).unwrap(), Some(0)),
+        ("older", |log| truncate(log, 4 * BATCH), Some(12)),
+        ("torn", |log| truncate(log, 10 * BATCH - 10), Some(27)),
+        ("the last offset", |log| flip(log, 9 * BATCH + 7), Some(27)),
+    ];
+    for (what, damage, short_at) in cases {
+        let dir = tempfile::tempdir().unwrap();
+        let id = id(0, 0, 1);
+        let mut running = Running::open(dir.path());
+        for _ in 0..2 {
+            running.append(id, 5);
+            running.release_log();
+        }
+        drop(running);
+        damage(&log_path(dir.path(), id));
+        let running = Running::open(dir.path());
+        let reached = running.store.reached(id).unwrap();
+        assert_eq!((reached.end.0, reached.bytes, reached.max_timestamp.0), (30, 10 * BATCH, 27));
+        running.store.segment(id).load().unwrap();
+        let expected = Vec::from_iter(short_at.map(|end| (id, Offset(end))));
+        assert_eq!(running.store.take_short(), expected, "{what}");
+        assert_eq!(running.store.take_damaged().contains(&id), short_at.is_some(), "{what}");
+    }
+}
+
+#[test]
+fn the_ends_survive_any_damage_to_one_of_their_two_files() {
+    type Case = (&'static str, fn(&Path, &[u8]));
+    let cases: [Case; 4] = [
+        ("deleted", |file, _| fs::remove_file(file).unwrap()),
+        ("emptied", |file, _| truncate(file, 0)),
+        ("a bit", |file, _| flip(file, 40)),
+        ("older", |file, older| fs::write(file, older).unwrap()),
+    ];
+    for (what, damage) in cases {
+        for name in ["ends.1", "ends.2"] {
+            let dir = tempfile::tempdir().unwrap();
+            let id = id(0, 0, 1);
+            let mut running = Running::open(dir.path());
+            running.append(id, 1);
+            running.release_log();
+            let older = fs::read(dir.path().join(name)).unwrap();
+            running.append(id, 1);
+            running.release_log();
+            drop(running);
+            damage(&dir.path().join(name), &older);
+            assert_eq!(Running::open(dir.path()).reached_end(id), Some(6), "{name} is {what}");
+        }
+    }
+}
+
+#[test]
+fn an_end_is_forgotten_with_its_seal_or_its_deletion_but_not_by_a_truncation() {
+    let dir = tempfile::tempdir().unwrap();
+    let ids = [0, 1, 2, 3].map(|number| id(number, 0, 1));
+    let mut running = Running::open(dir.path());
+    for id in ids {
+        running.append(id, 2);
+    }
+    running.checkpoint();
+    running.store.segment(ids[0]).truncate(Offset(3), Box::new(drop)).unwrap();
+    running.store.segment(ids[1]).seal(Offset(6)).unwrap();
+    running.store.prune(ids[2]).unwrap();
+    running.store.remove_partition(ids[3].partition).unwrap();
+    running.release_log();
+    drop(running);
+    let running = Running::open(dir.path());
+    assert_eq!(ids.map(|id| running.reached_end(id)), [Some(6), None, None, None]);
+}
+
+#[test]
+fn a_deletion_that_only_the_log_has_ends_the_record_too() {
+    let dir = tempfile::tempdir().unwrap();
+    let id = id(0, 0, 1);
+    let mut running = Running::open(dir.path());
+    running.append(id, 2);
+    running.checkpoint();
+    running.store.prune(id).unwrap();
+    while running.driver.step_wal() {}
+    drop(running);
+    assert_eq!(Running::open(dir.path()).reached_end(id), None);
+}
+
+#[test]
+fn a_high_watermark_is_recorded_before_or_after_its_batches_are_written_but_not_beyond_them() {
+    let dir = tempfile::tempdir().unwrap();
+    let id = id(0, 0, 1);
+    let mut running = Running::open(dir.path());
+    let segment = running.store.segment(id);
+    let committed = |running: &Running| running.store.reached(id).unwrap().committed.0;
+    running.append(id, 2);
+    segment.note_committed(Offset(3));
+    running.checkpoint();
+    assert_eq!(committed(&running), 3);
+    segment.note_committed(Offset(9));
+    running.checkpoint();
+    drop((segment, running));
+    assert_eq!(committed(&Running::open(dir.path())), 6);
+}
+
+#[test]
+fn an_older_log_is_noticed_and_takes_no_batch_from_a_segments_file() {
+    let dir = tempfile::tempdir().unwrap();
+    let id = id(0, 0, 1);
+    let mut running = Running::open(dir.path());
+    running.append(id, 4);
+    let older = copy_of_log(dir.path());
+    running.append(id, 6);
+    running.release_log();
+    drop(running);
+    assert!(!Running::open(dir.path()).store.has_lost_entries().unwrap(), "a crash loses nothing");
+    let intact = fs::read(log_path(dir.path(), id)).unwrap();
+    for (path, content) in older {
+        fs::write(path, content).unwrap();
+    }
+    let running = Running::open(dir.path());
+    assert!(read_all(&running.store.segment(id), Offset(0), 1000) == intact);
+    assert!(running.store.has_lost_entries().unwrap());
+    running.store.forget_lost_entries().unwrap();
+    drop(running);
+    assert!(!Running::open(dir.path()).store.has_lost_entries().unwrap(), "it is reported once");
+}
+
+#[test]
+fn a_log_that_begins_again_after_a_close_is_not_taken_for_an_older_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut running = Running::open(dir.path());
+    running.append(id(0, 0, 1), 10);
+    running.driver.close(running.store).unwrap();
+    fs::remove_dir_all(dir.path().join("wal")).unwrap();
+    for _ in 0..2 {
+        let running = Running::open(dir.path());
+        assert!(!running.store.has_lost_entries().unwrap());
+        assert_eq!(running.reached_end(id(0, 0, 1)), Some(30));
+    }
+}
