@@ -14,7 +14,7 @@
 //!   or silence is no vote, and never means that there are no records (M2).
 //! - `n - w + 1` votes meet every write quorum (I4). The greatest log end wins: everything
 //!   committed is below it (I5, M7: a replica flushes before it votes).
-//! - A replica whose write-ahead log has lost entries has no vote, but its records count (M21).
+//! - A replica that may have lost its last records has no vote, but its records count (M21).
 //! - The end must be durable on `w` replicas before it is proposed (I7), so fenced replicas copy
 //!   from each other. If fewer can be reached for [`NARROW_AFTER_MS`], the seal continues with
 //!   those that confirm their records once more, and the metadata records it (M4). A replica that

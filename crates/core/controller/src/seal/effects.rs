@@ -123,7 +123,7 @@ pub enum Problem {
     Error,
     /// It knows of no such segment.
     NoReplica,
-    /// Its write-ahead log has lost entries (M21).
+    /// Its file is shorter than it was, or may be (M21).
     Unclean,
     /// It alone had the last records, and then stopped responding.
     Gone {
@@ -189,7 +189,7 @@ impl fmt::Display for Problem {
             }
             Self::Error => f.write_str("it cannot read or flush"),
             Self::NoReplica => f.write_str("it has no replica of the segment"),
-            Self::Unclean => f.write_str("its write-ahead log was damaged, so it may lack records"),
+            Self::Unclean => f.write_str("its disk has lost data, so it may lack records"),
             Self::Gone { had } => {
                 write!(f, "it stopped responding; it had all records below offset {had}")
             }

@@ -337,7 +337,7 @@ fn a_blocked_seal_is_reported_even_if_every_replica_has_voted() {
 fn a_replica_whose_log_has_lost_entries_has_no_vote_but_its_records_count() {
     // M21: n1 and n2 have acknowledged 5 records, and n3 is behind.
     let blocked = "ask 1, 1 of 2 required votes; n1: no response; \
-                   n2: its write-ahead log was damaged, so it may lack records";
+                   n2: its disk has lost data, so it may lack records";
     check(
         3,
         2,

@@ -33,7 +33,7 @@ pub struct List {
     pub(super) removed: Vec<PathBuf>,
     /// What was lost with removed disks, while the metadata has it.
     pub(super) given_up: Vec<SegmentId>,
-    /// The segments that were open when a write-ahead log lost entries, while they are open.
+    /// The segments that were open when a disk lost its latest writes, while they are open.
     #[serde(default)]
     pub(super) maybe_short: BTreeSet<SegmentId>,
 }

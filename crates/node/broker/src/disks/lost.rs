@@ -6,8 +6,9 @@
 //! | open | the node neither stores nor votes: its empty file could seal off committed records |
 //! | the only replica | it cannot be read until the disk is back, or an operator gives it up |
 //!
-//! If a write-ahead log has lost entries, any open segment may lack its last batches. The node stores
-//! and serves these segments, but the end that it reports is no vote (M21).
+//! If a write-ahead log has lost entries, or a disk has gone back in time, any open segment may lack
+//! its last batches. The node stores and serves these segments, but the end that it reports is no
+//! vote (M21).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,6 +76,20 @@ impl Disks {
         ))
     }
 
+    /// Records that the open segments of this node may lack batches that it has acknowledged.
+    /// Blocks on the disk.
+    ///
+    /// # Errors
+    /// The first disk has failed.
+    pub fn distrust_open_segments(
+        &self,
+        metadata: &Metadata,
+        me: ReplicaId,
+    ) -> Result<(), DiskError> {
+        let _alone = self.changing.lock();
+        self.update(|list| list.maybe_short.extend(open_since_before_start(metadata, me)))
+    }
+
     /// Lists the segments that may have lost batches with entries of a write-ahead log.
     fn note_lost_entries(&self, metadata: &Metadata, me: ReplicaId) -> Result<(), DiskError> {
         let is_open = |id: &SegmentId| matches!(link(metadata, *id), Some(Link::Open(_)));
@@ -83,12 +98,11 @@ impl Disks {
             if !store.has_lost_entries().map_err(failed("read", &path))? {
                 continue;
             }
-            let segments = shared_open(metadata, me);
             warn!(
-                disk = %path.display(), segments = segments.len(),
+                disk = %path.display(),
                 "the write-ahead log has lost entries, so open segments may lack their last records here; a failover of these needs the other replicas"
             );
-            self.update(|list| list.maybe_short.extend(segments))?;
+            self.distrust_open_segments(metadata, me)?;
             self.maybe_shortened.lock().extend(sole_open(metadata, me));
             store.forget_lost_entries().map_err(failed("write to", &path))?;
         }
@@ -102,13 +116,12 @@ fn is_new(metadata: &Metadata, me: ReplicaId, id: SegmentId) -> bool {
     open.leader.node == me.node && metadata.may_lead(open.leader)
 }
 
-/// The open segments that may have had batches here, and that have other replicas.
-fn shared_open(metadata: &Metadata, me: ReplicaId) -> Vec<SegmentId> {
+/// The open segments that may have had batches here.
+fn open_since_before_start(metadata: &Metadata, me: ReplicaId) -> Vec<SegmentId> {
     let mut segments = Vec::new();
     for (partition, link) in metadata.held_by(me.node) {
         let id = link.key().of(partition);
-        let is_shared = matches!(link, Link::Open(_)) && link.replicas().len() > 1;
-        if is_shared && !is_new(metadata, me, id) {
+        if matches!(link, Link::Open(_)) && !is_new(metadata, me, id) {
             segments.push(id);
         }
     }

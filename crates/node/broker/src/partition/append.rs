@@ -423,6 +423,7 @@ impl Partition {
     pub(super) fn advance(self: &Arc<Self>, core: &mut Core, advance: Advance) {
         if let Some(commit) = advance.high_watermark {
             self.high_watermark_seen.store(commit.0, Ordering::Release);
+            core.open.note_committed(commit);
             if let Some(followers) = &mut core.followers {
                 followers.committed(commit);
                 self.schedule_tick(followers);

@@ -12,7 +12,7 @@ use tokio::{sync::oneshot, time::Instant};
 use tracing::{error, warn};
 use walrus_controller::seal::Report;
 use walrus_metadata::{Leader, Metadata};
-use walrus_replication::{FenceAnswer, Fences, NoAnswer, Writer};
+use walrus_replication::{FenceAnswer, Fences, Held, NoAnswer, Writer};
 use walrus_storage::{
     segment::Segment,
     store::{ControlError, Stores},
@@ -167,15 +167,8 @@ impl Replicas {
         };
         for _ in 0..FLUSHES_MAX {
             match replica.answer_fence(&self.fences) {
-                Ok(FenceAnswer::Held(held))
-                    if self.store.may_be_short(id) && !planted::is("damaged-log-votes") =>
-                {
-                    return Report::Unclean(held);
-                }
-                Ok(answer) => {
-                    tracing::debug!(segment = %id, writer = ?replica.writer(), ?answer, "reported the end of a segment to the controller");
-                    return answer.into();
-                }
+                Ok(FenceAnswer::Held(held)) => return self.vote(id, held),
+                Ok(answer) => return answer.into(),
                 // Copied records, or the last appends of a leader here, are still being flushed.
                 Err(NoAnswer::NotDurable { .. }) => {
                     if self.flush_behind().await.is_err() {
@@ -186,6 +179,21 @@ impl Replicas {
             }
         }
         Report::Error
+    }
+
+    /// What this broker has of an open segment. It is no vote if records may be missing (M21).
+    fn vote(&self, id: SegmentId, mut held: Held) -> Report {
+        let mut is_short = false;
+        if let Some(reached) = self.store.reached(id)
+            && !planted::is("short-replica-votes")
+        {
+            is_short = held.end < reached.end;
+            // A restart has forgotten the high watermark, below which no seal may end.
+            held.high_watermark = held.high_watermark.max(reached.committed);
+        }
+        let may_be_short = self.store.may_be_short(id) && !planted::is("damaged-log-votes");
+        tracing::debug!(segment = %id, ?held, is_short, may_be_short, "reported the end of a segment to the controller");
+        if is_short || may_be_short { Report::Unclean(held) } else { Report::Held(held) }
     }
 }
 

@@ -12,7 +12,7 @@ use tokio::sync::{Notify, oneshot};
 use tracing::{error, warn};
 use walrus_replication::{
     Append, FenceAnswer, Fences, Flushed, NoAnswer, OnDisk, Position, ProducerTable, Refusal,
-    ReplicaSegment, Sealing, Taken, Writer,
+    ReplicaSegment, Sealing, Taken,
 };
 use walrus_storage::{
     segment::{AppendError, Segment},
@@ -166,10 +166,6 @@ impl Replica {
         waits
     }
 
-    pub(super) fn writer(&self) -> Writer {
-        self.core.lock().decider.writer()
-    }
-
     /// Whether it got appends since the process started.
     pub(super) fn is_in_use(&self) -> bool {
         self.core.lock().is_in_use
@@ -196,10 +192,12 @@ impl Replica {
         let fences = fences.read();
         let Some((header, bytes)) = batch else {
             let position = core.decider.ask(append, &fences, 0)?;
+            self.segment.note_committed(append.high_watermark);
             core.reply_on(back);
             return Ok(Some(position));
         };
         let taken = core.decider.append(append, &header, &fences, 0)?;
+        self.segment.note_committed(append.high_watermark);
         core.reply_on(back);
         match taken {
             Taken::Known(position) => Ok(Some(position)),

@@ -61,6 +61,28 @@ async fn a_segment_that_may_have_lost_its_last_batches_is_reported_as_unclean() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_replica_that_is_shorter_than_it_was_has_no_vote_and_remembers_what_was_committed() {
+    // The bytes that the file loses, and the end of what remains.
+    for (lost_bytes, end) in [(u64::MAX, 0), (1, 2)] {
+        let mut world = World::new();
+        let id = segment(0, 1);
+        world.node(2).feed(0, 4, 2).await;
+        // After a clean close the write-ahead log has none of the batches.
+        world.node(2).store.clone().close().unwrap();
+        world.kill(2).await;
+        let directory = world.path(2).join(id.partition.topic.0.to_string()).join("0");
+        let log = directory.join("00000000000000000000.1.log");
+        let file = walrus_host::fs::File::options().write(true).open(log).unwrap();
+        file.set_len(file.metadata().unwrap().bytes.saturating_sub(lost_bytes)).unwrap();
+        world.start(2);
+        world.fence_in_metadata(writer(1, 1));
+        let report = world.fence(2, &[id]).await.unwrap().reports[0].1;
+        let Report::Unclean(held) = report else { panic!("{report:?}") };
+        assert_eq!((held.end, held.high_watermark), (Offset(end), Offset(2)));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lost_open_segment_is_unreadable_and_blames_a_failed_disk_only_until_that_is_removed() {
     let world = World::new();
     let replicas = &world.node(2).replicas;
