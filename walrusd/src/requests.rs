@@ -93,6 +93,10 @@ async fn carry_out(
             keeper::roll(&operator.broker, leave).await;
             Reply::empty()
         }
+        NodeRequest::Damaged(leave) => {
+            keeper::roll_damaged(&operator.broker, leave).await;
+            Reply::empty()
+        }
         NodeRequest::Transaction => operator.frontend.answer_transaction(payload).await,
         NodeRequest::Compacted(piece) => {
             return compaction::answer(&operator.broker, piece, payload).await;

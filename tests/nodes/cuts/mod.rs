@@ -1,6 +1,7 @@
 //! Records, transactions and positions survive every way in which a log is cut.
 
 mod copies;
+mod damaged_replicas;
 mod gaps;
 mod seals;
 

@@ -240,6 +240,9 @@ impl Command {
             Self::BeginOperation(BeginOperation { work: Work::Steer(steer), .. }) => {
                 steer.feature().since()
             }
+            Self::Roll(rolls) if rolls.iter().any(|roll| roll.reason == Reason::Damage) => {
+                Feature::DamageRolls.since()
+            }
             Self::Register(_)
             | Self::CreateTopics(_)
             | Self::DeleteTopics(_)

@@ -133,6 +133,7 @@ impl Reason {
             | Self::Restart
             | Self::Retention
             | Self::QuorumLost
+            | Self::Damage
             | Self::Drain
             | Self::Balance
             | Self::Widen

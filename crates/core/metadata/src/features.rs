@@ -192,15 +192,13 @@ pub enum Feature {
     /// Nodes know further dynamic settings, such as the default of `cleanup.policy`. They also
     /// compare the values that single nodes have for a setting that must be equal.
     FurtherSettings,
-    /// Each disk has a record of how far its open segments have reached.
-    RecordedEnds,
     /// The metadata remembers deletions, and disks have a quarantine.
     Quarantine,
     /// The cluster remembers how far the disk of each node has come, and recognises an older one.
     DiskHistory,
     /// A damaged range inside a segment can be given up.
     DamagedRanges,
-    /// A follower can ask the leader to roll an open segment that is damaged on its disk.
+    /// Rolls have the reason that a replica is damaged, and a follower can ask for one.
     DamageRolls,
 }
 
@@ -253,11 +251,9 @@ impl Feature {
             | Self::Replacements
             | Self::FurtherSettings
             | Self::KeptFiles => FeatureLevel(4),
-            Self::RecordedEnds
-            | Self::Quarantine
-            | Self::DiskHistory
-            | Self::DamagedRanges
-            | Self::DamageRolls => FeatureLevel(5),
+            Self::Quarantine | Self::DiskHistory | Self::DamagedRanges | Self::DamageRolls => {
+                FeatureLevel(5)
+            }
         }
     }
 }

@@ -48,6 +48,8 @@ pub enum Reason {
     Unsafe,
     /// No segment, but an entry that stands for many: `manifest.rs`.
     Folded { depth: u8 },
+    /// A replica of the previous segment was damaged, and only sealed segments are healed.
+    Damage,
 }
 
 impl fmt::Display for Reason {
@@ -63,6 +65,7 @@ impl fmt::Display for Reason {
             Self::Retention => "retention",
             Self::Failover => "failover",
             Self::QuorumLost => "quorum lost",
+            Self::Damage => "damage",
             Self::Drain => "drain",
             Self::Balance => "balance",
             Self::Widen => "widen",

@@ -30,6 +30,8 @@ pub enum RollReason {
     Reshape,
     /// The live replicas cannot commit; the others are fenced (M5).
     QuorumLost,
+    /// A replica is damaged, and only sealed segments are healed.
+    Damage,
 }
 
 impl RollReason {
@@ -38,9 +40,12 @@ impl RollReason {
     pub const fn can_wait(self) -> bool {
         match self {
             Self::Bytes | Self::Entries | Self::Age | Self::Retention => true,
-            Self::Operator | Self::Drain | Self::Balance | Self::Reshape | Self::QuorumLost => {
-                false
-            }
+            Self::Operator
+            | Self::Drain
+            | Self::Balance
+            | Self::Reshape
+            | Self::QuorumLost
+            | Self::Damage => false,
         }
     }
 }
@@ -57,6 +62,7 @@ impl fmt::Display for RollReason {
             Self::Balance => "balance",
             Self::Reshape => "reshape",
             Self::QuorumLost => "quorum lost",
+            Self::Damage => "damage",
         })
     }
 }

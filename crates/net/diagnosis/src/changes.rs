@@ -265,7 +265,7 @@ pub fn rolls(
 fn severity_of(reason: &str) -> Severity {
     match reason {
         "unsafe seal" => Severity::Error,
-        "failover" | "quorum lost" => Severity::Warn,
+        "failover" | "quorum lost" | "damage" => Severity::Warn,
         _ => Severity::Info,
     }
 }

@@ -62,6 +62,8 @@ pub enum NodeRequest {
     Disk,
     /// A request about the queue of a share group follows.
     Queue,
+    /// Roll segments that are damaged on a replica. Sent to their leader.
+    Damaged(Leave),
 }
 
 impl NodeRequest {
@@ -85,6 +87,7 @@ impl NodeRequest {
             | Self::TransactionTools
             | Self::Bucket
             | Self::Leave(_)
+            | Self::Damaged(_)
             | Self::Disk
             | Self::Queue => Cause::Control,
         }

@@ -48,6 +48,10 @@ impl Scrubs {
         self.found.lock().1.keys().copied().collect()
     }
 
+    pub(crate) fn all_damaged(&self) -> BTreeMap<SegmentId, DamagedSegment> {
+        self.found.lock().1.clone()
+    }
+
     pub fn view(&self) -> ScrubView {
         let (view, damaged) = &*self.found.lock();
         ScrubView { damaged: u64::try_from(damaged.len()).unwrap_or(u64::MAX), ..*view }

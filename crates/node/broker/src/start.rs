@@ -22,7 +22,7 @@ pub fn start(broker: &Arc<Broker>, tasks: &Tasks) {
     tasks.spawn("confirm copies", confirm::run(Arc::clone(broker)));
     tasks.spawn("monitor", monitor::run(Arc::clone(broker)));
     tasks.spawn("compaction", compaction::run(Arc::clone(broker)));
-    tasks.spawn("scrubber", scrub::run(Arc::clone(broker)));
+    tasks.spawn("scrubber", scrub::start(Arc::clone(broker)));
     tasks.spawn("disks", keeper::run(Arc::clone(broker)));
     tasks.spawn("backup", backup::run(Arc::clone(broker)));
     let broker = Arc::clone(broker);

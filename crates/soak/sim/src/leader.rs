@@ -478,6 +478,7 @@ impl World {
         };
         let reason = match reason {
             RollReason::QuorumLost => Reason::QuorumLost,
+            RollReason::Damage => Reason::Damage,
             _ => Reason::Operator,
         };
         let roll = Roll {

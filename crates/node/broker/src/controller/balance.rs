@@ -195,6 +195,7 @@ pub(crate) const fn roll_reason(reason: Reason) -> RollReason {
         | Reason::Retention
         | Reason::Failover
         | Reason::QuorumLost
+        | Reason::Damage
         | Reason::Balance
         | Reason::Folded { .. }
         | Reason::Unsafe => RollReason::Balance,

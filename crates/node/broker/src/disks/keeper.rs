@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 use tracing::warn;
 use walrus_host::spawn_blocking;
-use walrus_metadata::Segment as Link;
+use walrus_metadata::{Feature, Segment as Link};
 use walrus_replication::RollReason;
 use walrus_storage::{
     segment::Segment,
@@ -73,11 +73,7 @@ async fn keep_open(broker: &Arc<Broker>) {
                 let Some(placed) = blocking(move || place(&of)).await else { return };
                 open = placed;
             }
-            let asked = join_all(
-                to_roll(broker, &open).into_iter().map(|(to, leave)| ask(broker, to, leave)),
-            )
-            .await;
-            let failure = asked.into_iter().find_map(Result::err);
+            let failure = ask_all(broker, to_roll(broker, &open), RollReason::Drain).await.err();
             if !has_failed && let Some(why) = &failure {
                 warn!(%why, "cannot have open segments rolled away from a disk now; will retry");
             }
@@ -124,31 +120,83 @@ fn to_roll(broker: &Broker, open: &Open) -> BTreeMap<NodeId, Leave> {
             None if segment.is_none() => false,
             None => continue,
         };
-        let leave = all
-            .entry(*leader)
-            .or_insert_with(|| Leave { replica: broker.replica_id(), segments: Vec::new() });
-        if leave.segments.len() < ROLLS_MAX {
-            leave.segments.push((*id, stores));
-        }
+        add(&mut all, broker, *leader, (*id, stores));
     }
     all
 }
 
-async fn ask(broker: &Arc<Broker>, leader: NodeId, leave: Leave) -> Result<(), rpc::RequestError> {
+fn add(
+    all: &mut BTreeMap<NodeId, Leave>,
+    broker: &Broker,
+    leader: NodeId,
+    segment: (SegmentId, bool),
+) {
+    let replica = broker.replica_id();
+    let leave = all.entry(leader).or_insert_with(|| Leave { replica, segments: Vec::new() });
+    if leave.segments.len() < ROLLS_MAX {
+        leave.segments.push(segment);
+    }
+}
+
+/// Asks for rolls of open segments that are damaged on this node. Each comes with its leader.
+pub(crate) async fn have_damaged_rolled(
+    broker: &Arc<Broker>,
+    damaged: &[(SegmentId, NodeId)],
+) -> Result<(), rpc::RequestError> {
+    let mut all = BTreeMap::new();
+    for (id, leader) in damaged {
+        add(&mut all, broker, *leader, (*id, !broker.replicas.is_unreadable(*id)));
+    }
+    // Older nodes know only the other reason, which has the same effect.
+    let is_known = broker.metadata().features().allows(Feature::DamageRolls);
+    ask_all(broker, all, if is_known { RollReason::Damage } else { RollReason::Drain }).await
+}
+
+/// Asks all leaders at once, and returns the first failure.
+async fn ask_all(
+    broker: &Arc<Broker>,
+    all: BTreeMap<NodeId, Leave>,
+    reason: RollReason,
+) -> Result<(), rpc::RequestError> {
+    let asking = all.into_iter().map(|(leader, leave)| ask(broker, leader, leave, reason));
+    join_all(asking).await.into_iter().collect()
+}
+
+async fn ask(
+    broker: &Arc<Broker>,
+    leader: NodeId,
+    leave: Leave,
+    reason: RollReason,
+) -> Result<(), rpc::RequestError> {
     if leader == broker.identity.node {
-        roll(broker, leave).await;
+        roll_for(broker, leave, reason).await;
         return Ok(());
     }
-    rpc::ask(broker, leader, &NodeRequest::Leave(leave), &[], ASK_MAX).await.map(drop)
+    let request = if reason == RollReason::Damage {
+        NodeRequest::Damaged(leave)
+    } else {
+        NodeRequest::Leave(leave)
+    };
+    rpc::ask(broker, leader, &request, &[], ASK_MAX).await.map(drop)
+}
+
+/// Answers [`NodeRequest::Leave`].
+pub async fn roll(broker: &Arc<Broker>, leave: Leave) {
+    roll_for(broker, leave, RollReason::Drain).await;
+}
+
+/// Answers [`NodeRequest::Damaged`].
+pub async fn roll_damaged(broker: &Arc<Broker>, leave: Leave) {
+    roll_for(broker, leave, RollReason::Damage).await;
 }
 
 /// Rolls those segments that this broker still leads. The replica asks until they are sealed.
-pub async fn roll(broker: &Arc<Broker>, Leave { replica, segments }: Leave) {
+async fn roll_for(broker: &Arc<Broker>, Leave { replica, segments }: Leave, reason: RollReason) {
     let roll_segment = |(id, stores): (SegmentId, bool)| async move {
         let topic = broker.topic_by_id(id.partition.topic)?;
         let partition = broker.partition(&topic, id.partition.partition.0).await.ok()?;
         let without = (!stores && replica != broker.replica_id()).then_some(replica);
-        partition.begin_roll_without(id.epoch, RollReason::Drain, without, broker.clock.uptime());
+        partition.begin_roll_without(id.epoch, reason, without, broker.clock.uptime());
         Some(())
     };
     join_all(segments.into_iter().take(ROLLS_MAX).map(roll_segment)).await;

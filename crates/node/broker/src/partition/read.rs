@@ -8,7 +8,7 @@ use walrus_storage::{
     segment::{Chunk, Held, HeldFor, Purpose, ReadError},
     store::Stores,
 };
-use walrus_types::{Epoch, Offset, SegmentId, TopicPartition};
+use walrus_types::{Epoch, Offset, SegmentId, TopicPartition, planted};
 
 use super::{Marks, registry::Unavailable};
 
@@ -54,7 +54,7 @@ pub struct ReadSource {
     pub segment: Held,
     /// The end of the segment or the high watermark, whichever is lower.
     pub end: Offset,
-    /// The members of a sealed segment.
+    /// The replicas of an open segment, or the members of a sealed one.
     pub holders: Arc<[ReplicaId]>,
 }
 
@@ -90,9 +90,18 @@ pub fn locate(
     })?;
     let id = segment_id(partition, link);
     let end = link.end().unwrap_or(marks.high_watermark).min(marks.high_watermark);
-    let holders = chain.members(link.key()).into();
+    let holders = holders(chain, link);
     let segment = store.segment_for(id, Purpose::Read, Some(Arc::clone(whose)));
     Ok(Some(ReadSource { segment, end, holders }))
+}
+
+/// The nodes that may have the records of a segment, for [`ReadSource::holders`].
+pub fn holders(chain: &Chain, link: Link<'_>) -> Arc<[ReplicaId]> {
+    match link {
+        Link::Open(_) if planted::is("open-damage-stops-readers") => Arc::default(),
+        Link::Open(open) => Arc::clone(&open.replicas),
+        Link::Sealed(key, _) => chain.members(key).into(),
+    }
 }
 
 pub fn segment_id(partition: TopicPartition, link: Link<'_>) -> SegmentId {

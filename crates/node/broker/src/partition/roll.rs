@@ -341,6 +341,7 @@ fn metadata_reason(reason: RollReason, reshaped: impl FnOnce() -> Reason) -> Rea
         RollReason::Drain => Reason::Drain,
         RollReason::Balance => Reason::Balance,
         RollReason::QuorumLost => Reason::QuorumLost,
+        RollReason::Damage => Reason::Damage,
         RollReason::Reshape => reshaped(),
     }
 }

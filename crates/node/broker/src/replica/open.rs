@@ -10,7 +10,7 @@ use tokio::{sync::OnceCell, time::Instant};
 use walrus_metadata::{Chain, Open, Sealed, SegmentKey};
 use walrus_replication::{OnDisk, OpenSegment, ReplicaSegment, Writer};
 use walrus_storage::store::Loss;
-use walrus_types::{BrokerEpoch, SegmentId};
+use walrus_types::{BrokerEpoch, Offset, SegmentId};
 
 use super::{
     Replicas,
@@ -226,6 +226,19 @@ impl Replicas {
         chain.is_some_and(|chain| chain.is_member(id.into(), self.me))
     }
 
+    /// Whether an open segment with other replicas has no vote here if its file ends at `end`.
+    fn is_known_to_be_short(&self, id: SegmentId, end: Offset) -> bool {
+        let chain = self.chain(id.partition);
+        let SegmentState::Open(open) = segment_state(chain.as_deref(), id) else { return false };
+        open.replicas.len() > 1 && self.store.reached(id).is_some_and(|reached| end < reached.end)
+    }
+
+    /// Whether the last attempt to open the segment has failed on the disk.
+    pub(crate) fn is_unreadable(&self, id: SegmentId) -> bool {
+        let slot = self.slots.read().get(&id).cloned();
+        slot.is_some_and(|slot| slot.replica().is_none() && slot.unreadable.lock().is_some())
+    }
+
     /// Builds the replica from disk. May block, unless the disk has nothing of it.
     fn build(self: &Arc<Self>, id: SegmentId) -> Result<Arc<Replica>, OpenError> {
         let (writer, record) = self.may_open(id)?;
@@ -234,8 +247,16 @@ impl Replicas {
             let unreadable =
                 |why: &dyn std::fmt::Display| OpenError::Unreadable(why.to_string().into());
             let extent = segment.load().map_err(|why| unreadable(&why))?;
-            // With damage at the end of the log nobody knows where it ended.
-            segment.end().map_err(|why| unreadable(&why))?;
+            if let Err(why) = segment.end() {
+                // With damage at the end of the log, only the record of ends knows where it ended.
+                if !self.is_known_to_be_short(id, extent.end) {
+                    return Err(unreadable(&why));
+                }
+                // No batch is intact in these bytes. Without them, the leader sends the rest again.
+                let truncated =
+                    segment.truncate(extent.end, Box::new(|_durable_or_found_again| {}));
+                truncated.map_err(|why| unreadable(&why))?;
+            }
             on_disk(&extent)
         } else {
             OnDisk::nothing(id.base)

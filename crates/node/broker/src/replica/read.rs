@@ -7,7 +7,7 @@ use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk, Held, Purpose, ReadError, 
 use walrus_types::{Offset, SegmentId, StorageId};
 
 use super::{
-    Replicas,
+    OpenError, Replicas,
     jobs::blocking,
     messages::{ProducersRequest, ReadRequest},
     open::{SegmentState, segment_state},
@@ -92,10 +92,12 @@ impl Replicas {
         let refused = |why: &dyn Display| PeerError::Failed(format!("{id}: {why}"));
         let chain = self.chain(id.partition);
         match segment_state(chain.as_deref(), id) {
-            SegmentState::Open(_) => {
-                let replica = self.replica(id).await.map_err(|why| refused(&why))?;
-                Ok((Arc::clone(replica.segment()), replica.marks().durable))
-            }
+            SegmentState::Open(_) => match self.replica(id).await {
+                Ok(replica) => Ok((Arc::clone(replica.segment()), replica.marks().durable)),
+                // A follower whose copy is damaged asks only for records that are committed.
+                Err(OpenError::Led) => Ok((self.store.segment(id), Offset(i64::MAX))),
+                Err(why) => Err(refused(&why)),
+            },
             SegmentState::Sealed(sealed) => {
                 // Everything below the end of a sealed segment is valid here, durable or not: the
                 // end is decided, and a replica is a prefix of what the leader wrote.

@@ -11,7 +11,8 @@ pub use state::{HealedState, StateOrigin};
 use walrus_backup::names::Object;
 use walrus_metadata::{Digest, ReplicaId, Sealed};
 use walrus_storage::segment::{
-    Boundary, CHUNK_BYTES_MAX, DamagedPart, Extent, Purpose, ReadError, Segment, SideFile,
+    Boundary, CHUNK_BYTES_MAX, Check, Checked, DamagedPart, Extent, Purpose, ReadError, Segment,
+    SideFile,
 };
 use walrus_types::{Offset, SegmentId, batch, hash::Hasher};
 
@@ -85,6 +86,20 @@ impl Replicas {
         });
         // What was deleted during the check looks damaged.
         self.own_sealed(id).err().unwrap_or(scrubbed)
+    }
+
+    /// Checks the batches that the file of an open segment has so far.
+    pub(crate) async fn is_open_intact(
+        &self,
+        id: SegmentId,
+        pace: &mut Pace,
+        read: Read<'_>,
+    ) -> bool {
+        let segment = self.store.segment(id);
+        let _held = segment.held_for(Purpose::Repair, None);
+        let Ok(check) = on_disk(&segment, Segment::check_written).await else { return false };
+        let checked = run_check(check, &segment, pace, read).await;
+        checked.is_ok_and(|checked| checked.damaged.is_empty())
     }
 
     /// Reads the whole replica from the disk. Damage is left to the scrubber, so that one task heals
@@ -322,21 +337,29 @@ async fn check(
     pace: &mut Pace,
     read: Read<'_>,
 ) -> Result<Option<Vec<DamagedPart>>, PeerError> {
-    let Some(mut check) = on_disk(segment, Segment::check).await? else { return Ok(None) };
-    loop {
-        let bytes;
-        (bytes, check) = blocking(move || (check.step(), check)).await?;
-        let Some(bytes) = bytes else { break };
-        read(bytes);
-        pace.passed(segment, usize::try_from(bytes).unwrap_or(0).min(4 * CHUNK_BYTES_MAX)).await;
-    }
-    let checked = check.finish();
+    let Some(check) = on_disk(segment, Segment::check).await? else { return Ok(None) };
+    let checked = run_check(check, segment, pace, read).await?;
     let Some(found) = checked.digest else { return Ok(Some(checked.damaged)) };
     if digest.is_some_and(|known| Digest::from(found) != known) {
         return Ok(Some(vec![whole(segment.id(), extent)]));
     }
     on_disk(segment, move |segment| heal_index(segment, found)).await?;
     Ok(Some(Vec::new()))
+}
+
+async fn run_check(
+    mut check: Check,
+    segment: &Segment,
+    pace: &mut Pace,
+    read: Read<'_>,
+) -> Result<Checked, PeerError> {
+    loop {
+        let bytes;
+        (bytes, check) = blocking(move || (check.step(), check)).await?;
+        let Some(bytes) = bytes else { return Ok(check.finish()) };
+        read(bytes);
+        pace.passed(segment, usize::try_from(bytes).unwrap_or(0).min(4 * CHUNK_BYTES_MAX)).await;
+    }
 }
 
 /// Succeeds if the file has all records of the segment, and they are intact.

@@ -1,10 +1,13 @@
-//! The scrubber: reads the sealed segments of this broker again, and heals damaged ones from other
+//! The scrubber: reads the segments of this broker again, and heals damaged ones from other
 //! replicas. Segments in which a read has found damage come first.
 //!
 //! `due.rs` decides when, `replica/scrub.rs` checks and heals one segment, and `states.rs`
-//! reports on its producer state.
+//! reports on its producer state. `open.rs` has an open segment rolled first, and `remembered.rs`
+//! keeps the findings across restarts.
 
 mod due;
+mod open;
+mod remembered;
 mod states;
 
 use std::{
@@ -19,9 +22,14 @@ use walrus_admin_api::{
     event::Severity,
     scrub::{DamageKind, DamagedSegment},
 };
+use walrus_host::spawn_blocking;
 use walrus_types::{Offset, SegmentId, TimestampMs};
 
-use self::states::States;
+use self::{
+    open::{AwaitedRolls, own_open},
+    remembered::Remembered,
+    states::States,
+};
 use crate::{
     Broker, node_events,
     replica::{Pace, Scrubbed},
@@ -36,24 +44,37 @@ const RETRY: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs
 /// Damaged or due segments that wait to be sealed on this disk, or for their turn.
 const SUSPECTS_MAX: usize = 1024;
 
-/// Runs until the broker stops.
-pub(crate) async fn run(broker: Arc<Broker>) {
+/// Restores the findings of the last run at once, and returns the task that runs until the broker
+/// stops.
+pub(crate) fn start(broker: Arc<Broker>) -> impl Future<Output = ()> {
+    let remembered = Remembered::restore(&broker);
+    run(broker, remembered)
+}
+
+async fn run(broker: Arc<Broker>, remembered: Remembered) {
     let settings = &broker.config.scrub;
+    let checks_all = settings.at_start || remembered.has_more;
+    let rolls = AwaitedRolls::default();
     let mut scrubber = Scrubber {
         broker: &broker,
         pace: Pace::new(u64::from(settings.mib_per_second) << 20),
         due: VecDeque::new(),
         searched: (broker.clock.now(), Instant::now()),
-        suspects: BTreeSet::new(),
+        suspects: remembered.ids().collect(),
         truncated: BTreeMap::new(),
         retry: (Instant::now(), RETRY.0),
         states: States::default(),
+        rolls: &rolls,
+        remembered,
     };
-    if settings.at_start {
+    if checks_all {
         scrubber.search(|_| true);
     }
+    let searching = Arc::clone(&broker);
+    spawn_blocking(move || open::find_short(&searching));
     tokio::select! {
         () = scrubber.run() => {}
+        () = rolls.keep_asking(&broker) => {}
         () = broker.draining() => {}
     }
 }
@@ -65,11 +86,13 @@ struct Scrubber<'a> {
     due: VecDeque<(SegmentId, u64)>,
     searched: (TimestampMs, Instant),
     suspects: BTreeSet<SegmentId>,
-    /// Where damaged ends were removed, until their segments are complete. At most [`SUSPECTS_MAX`].
+    /// Where files ended too early or had a damaged end, until their segments are complete. At most [`SUSPECTS_MAX`].
     truncated: BTreeMap<SegmentId, Offset>,
     /// The last attempt to heal known damage, and the pause after it.
     retry: (Instant, Duration),
     states: States,
+    rolls: &'a AwaitedRolls,
+    remembered: Remembered,
 }
 
 impl Scrubber<'_> {
@@ -83,7 +106,7 @@ impl Scrubber<'_> {
             self.heal_suspects().await;
             self.add_without_digest();
             if let Some((id, bytes)) = self.due.pop_front() {
-                if !self.scrub(id).await && self.suspects.len() < SUSPECTS_MAX {
+                if !self.check_due(id).await && self.suspects.len() < SUSPECTS_MAX {
                     self.suspects.insert(id);
                 }
                 self.broker.scrubs.count(|view| view.due_bytes -= bytes);
@@ -107,6 +130,12 @@ impl Scrubber<'_> {
                     && is_due(key.of(partition))
             });
             self.due.extend(here.map(|(key, sealed)| (key.of(partition), sealed.bytes)));
+            let open = chain.open().key.of(partition);
+            if is_due(open)
+                && let Some(reached) = self.broker.store.reached(open)
+            {
+                self.due.push_back((open, reached.bytes));
+            }
         }
         let due_bytes = self.due.iter().map(|(_, bytes)| bytes).sum();
         self.broker.scrubs.count(|view| view.due_bytes = due_bytes);
@@ -125,6 +154,9 @@ impl Scrubber<'_> {
     async fn heal_suspects(&mut self) {
         // Health stops reporting a lost state when the scrubber checks its segment again.
         self.suspects.extend(self.states.take_expired(&self.broker.metadata()));
+        for (id, end) in self.broker.store.each().flat_map(|store| store.take_short()) {
+            self.note_truncated(id, end);
+        }
         let mut known = self.broker.scrubs.damaged_ids();
         known.retain(|id| !self.states.is_lost(*id));
         let found = self
@@ -141,11 +173,39 @@ impl Scrubber<'_> {
             self.retry = (Instant::now(), (self.retry.1 * 2).min(RETRY.1));
             self.suspects.extend(known);
         }
-        for id in std::mem::take(&mut self.suspects) {
-            if !self.scrub(id).await {
-                self.suspects.insert(id);
+        self.remember();
+        let metadata = self.broker.metadata();
+        let (open, sealed): (Vec<_>, Vec<_>) =
+            self.suspects.iter().partition(|id| own_open(self.broker, &metadata, **id).is_some());
+        for id in open {
+            self.rolls.add(id);
+            self.rolls.report_if_late(self.broker, id);
+        }
+        for id in sealed {
+            if self.scrub(id).await {
+                self.suspects.remove(&id);
             }
         }
+    }
+
+    fn remember(&mut self) {
+        self.remembered.update(self.broker, &self.suspects, !self.due.is_empty());
+    }
+
+    fn note_truncated(&mut self, id: SegmentId, end: Offset) {
+        if self.truncated.len() < SUSPECTS_MAX {
+            self.truncated.insert(id, end);
+        }
+    }
+
+    /// Checks a segment whose turn it is. Returns false when it needs a further look.
+    async fn check_due(&mut self, id: SegmentId) -> bool {
+        let broker = self.broker;
+        if own_open(broker, &broker.metadata(), id).is_none() {
+            return self.scrub(id).await;
+        }
+        let read = |bytes| broker.scrubs.count(|view| view.checked_bytes += bytes);
+        broker.replicas.is_open_intact(id, &mut self.pace, &read).await
     }
 
     /// Checks and heals one segment. Returns false when it is not sealed on this disk yet.
@@ -162,9 +222,7 @@ impl Scrubber<'_> {
         match scrubbed {
             Scrubbed::NotYet => return false,
             Scrubbed::Truncated { end } => {
-                if self.truncated.len() < SUSPECTS_MAX {
-                    self.truncated.insert(id, end);
-                }
+                self.note_truncated(id, end);
                 return false;
             }
             Scrubbed::Gone => {
@@ -175,7 +233,9 @@ impl Scrubber<'_> {
             }
             Scrubbed::Intact => {
                 broker.scrubs.set(id, state_damage);
-                if let Some(end) = self.truncated.remove(&id) {
+                if let Some(end) = self.truncated.remove(&id)
+                    && has_records_from(broker, id, end)
+                {
                     let what = format!(
                         "a segment of {topic}/{partition} was damaged from offset {end} on, on \
                          the disk of {node}, and was healed"
@@ -216,6 +276,15 @@ impl Scrubber<'_> {
         broker.scrubs.count(|view| view.checked_segments += 1);
         true
     }
+}
+
+/// Whether a sealed segment has its records from `offset` on. They may have been given up instead, or
+/// may never have been committed.
+fn has_records_from(broker: &Broker, id: SegmentId, offset: Offset) -> bool {
+    let metadata = broker.metadata();
+    let Some(chain) = metadata.partition(id.partition) else { return false };
+    let reaches_further = chain.sealed().get(&id.into()).is_some_and(|sealed| sealed.end > offset);
+    reaches_further && chain.gaps().get(&id.into()).is_none()
 }
 
 fn report_healed(broker: &Arc<Broker>, id: SegmentId, what: String) {

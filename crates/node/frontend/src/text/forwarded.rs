@@ -47,6 +47,7 @@ async fn carry_out(
         | NodeRequest::TransactionTools
         | NodeRequest::Bucket
         | NodeRequest::Leave(_)
+        | NodeRequest::Damaged(_)
         | NodeRequest::Disk
         | NodeRequest::Queue
         | NodeRequest::Compacted(_) => {

@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use tracing::debug;
-use walrus_broker::partition::read::{FetchFailure, ReadSource, segment_id};
+use walrus_broker::partition::read::{FetchFailure, ReadSource, holders, segment_id};
 use walrus_metadata::{Chain, Segment as Link};
 use walrus_storage::{
     segment::{Chunk, Purpose, ReadError},
@@ -175,7 +175,7 @@ impl Log {
         let segment = self.store.segment_for(segment_id(self.id, link), Purpose::Lookup, None);
         let end = link.end().unwrap_or(self.end).min(self.end);
         (
-            ReadSource { segment, end, holders: self.chain.members(link.key()).into() },
+            ReadSource { segment, end, holders: holders(&self.chain, link) },
             self.start.max(link.key().base),
         )
     }
