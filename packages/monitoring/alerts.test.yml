@@ -108,7 +108,7 @@ tests:
           - exp_labels: {job: walrus, severity: warning, instance: a}
             exp_annotations:
               summary: "The disk of a will be full within four hours"
-              next: "give the disk more space, or shorten a retention"
+              next: "give the disk more space"
               runbook: docs/runbooks.md#walrusdiskfullsoon
   - interval: 1m
     input_series:

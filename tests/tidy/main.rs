@@ -6,6 +6,7 @@
 
 mod features;
 mod imports;
+mod last_resorts;
 mod links;
 mod manual;
 mod packing;

@@ -3,7 +3,7 @@
 use std::{fmt, process::ExitCode};
 
 use serde_json::json;
-use walrus_admin_api::{API_VERSION, ApiError, Code, printable};
+use walrus_admin_api::{API_VERSION, ApiError, Code, LastResort, advice_lines, printable};
 use walrus_admin_client::ClientError;
 
 /// The exit statuses; `walrusctl --help` explains them.
@@ -51,7 +51,9 @@ pub struct Failure {
     pub code: String,
     /// What and why, in a sentence.
     pub message: String,
+    /// What to do next. It never loses data.
     pub next: Option<String>,
+    pub last_resorts: Vec<LastResort>,
 }
 
 impl Failure {
@@ -71,7 +73,8 @@ impl Failure {
             Exit::Pipe => "pipe",
             Exit::Differs => "differs",
         };
-        Self { exit, code: code.into(), message: format!("{what}: {why}"), next: None }
+        let message = format!("{what}: {why}");
+        Self { exit, code: code.into(), message, next: None, last_resorts: Vec::new() }
     }
 
     /// An error in what the user has typed.
@@ -92,6 +95,13 @@ impl Failure {
         self
     }
 
+    /// With a step that can lose data, and what it loses.
+    #[must_use]
+    pub fn last_resort(mut self, step: impl Into<String>, loses: impl Into<String>) -> Self {
+        self.last_resorts.push(LastResort::new(step, loses));
+        self
+    }
+
     /// Without its message, which the result of the command has shown. The next step remains.
     #[must_use]
     pub fn already_shown(self) -> Self {
@@ -106,10 +116,13 @@ impl Failure {
 
     /// The document on standard error with `-o json`.
     pub fn to_json(&self) -> serde_json::Value {
-        let Self { exit, code, message, next } = self;
+        let Self { exit, code, message, next, last_resorts } = self;
         let mut error = json!({ "code": code, "message": message, "exit_status": *exit as u8 });
         if let Some(next) = next {
             error["hint"] = json!(next);
+        }
+        if !last_resorts.is_empty() {
+            error["last_resorts"] = json!(last_resorts);
         }
         json!({ "apiVersion": API_VERSION, "kind": "Error", "error": error })
     }
@@ -118,10 +131,10 @@ impl Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&printable(&self.message))?;
-        match &self.next {
-            Some(next) => write!(f, "\n  next: {}", printable(next)),
-            None => Ok(()),
+        for line in advice_lines(self.next.as_deref(), &self.last_resorts) {
+            write!(f, "\n  {line}")?;
         }
+        Ok(())
     }
 }
 
@@ -160,7 +173,8 @@ impl From<ApiError> for Failure {
             | Code::Internal
             | Code::Other => Exit::Failed,
         };
-        Self { exit, code: error.code.name(), message: error.message, next: error.hint }
+        let ApiError { code, message, hint, last_resorts } = error;
+        Self { exit, code: code.name(), message, next: hint, last_resorts }
     }
 }
 

@@ -164,6 +164,7 @@ async fn with_cause(mut failure: Failure, client: &walrus_admin_client::Client) 
             health.findings.into_iter().find(|finding| finding.code == FindingCode::QuorumLost)
     {
         failure.message = format!("{}; {}", lost.message, failure.message);
+        failure.last_resorts = lost.last_resorts;
         return failure.next(lost.next.unwrap_or_default());
     }
     failure

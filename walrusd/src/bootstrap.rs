@@ -30,6 +30,7 @@ use std::{
 
 use futures::future::join_all;
 use tracing::{info, warn};
+use walrus_admin_api::LastResort;
 use walrus_broker::{
     peer::{GreetError, HelloRefusal, PeerIdentity, Peers},
     peer_node::join,
@@ -148,8 +149,9 @@ fn next_step(why: &HelloRefusal) -> String {
         ),
         HelloRefusal::OtherStorage { node, known, .. } => format!(
             "start {node} with the data directory of storage {known}; if it is lost, remove {node} \
-             from the cluster or set cluster.replace-lost-disk, or see walrusd recover --help when \
-             most voters are lost; if this is a new node, give it another --node-id"
+             from the cluster or set cluster.replace-lost-disk; if this is a new node, give it \
+             another --node-id\n  {}",
+            LastResort::recover()
         ),
         HelloRefusal::Removed { .. } => REMOVED_NEXT.into(),
         HelloRefusal::OldProgram { .. } => {

@@ -2,6 +2,7 @@
 //! receives no requests.
 
 use tracing::info;
+use walrus_admin_api::LastResort;
 use walrus_broker::{Identity, peer::Peers};
 use walrus_metadata::{
     Address, Command, ConfigResource, LISTENERS_CONFIG, Metadata, Register, RegisterRefusal, Reply,
@@ -99,7 +100,7 @@ pub async fn register(
             patience.rejected(rejection)?
         } else {
             patience.not_rejected();
-            format!("{why}; if most voters are lost for good: walrusd recover --help")
+            format!("{why}; {}", LastResort::recover())
         };
         waiting(&why);
         patience.wait(&why).await;

@@ -56,7 +56,7 @@ impl Claims for RequestHandler {
         Box::pin(async move {
             let operator = operator.map_err(|why| why.message)?;
             let freed = Box::pin(replacement::free_id(&operator, &claim, from.storage)).await;
-            freed.map_err(|why| match why.hint {
+            freed.map_err(|why| match why.advice() {
                 Some(next) => format!("{}; next: {next}", why.message),
                 None => why.message,
             })

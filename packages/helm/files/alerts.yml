@@ -59,7 +59,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} will be full within four hours"
-          next: "give the disk more space, or shorten a retention"
+          next: "give the disk more space"
           runbook: docs/runbooks.md#walrusdiskfullsoon
       - alert: WalrusGroupLosesRecords
         expr: min by (job, group) (walrus_group_retention_risk_seconds) < 3600

@@ -52,7 +52,8 @@ fn state(finding: &Finding, text: String) -> Cell {
 /// A finding with its next step.
 pub(super) fn finding(finding: &Finding) -> Line {
     let cell = state(finding, finding.message.clone());
-    Line { next: finding.next.clone(), ..Line::sentence(cell) }
+    let last_resorts = finding.last_resorts.clone();
+    Line { next: finding.next.clone(), last_resorts, ..Line::sentence(cell) }
 }
 
 /// The worst finding about an object, if it has one.

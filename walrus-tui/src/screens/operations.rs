@@ -76,7 +76,8 @@ fn facts(operation: &Operation) -> Vec<Line> {
     ];
     for blocker in &operation.blockers {
         let blocked = Line::fact("blocked", Cell::state(Level::Warn, &blocker.message));
-        lines.push(Line { next: blocker.hint.clone(), ..blocked });
+        let last_resorts = blocker.last_resorts.clone();
+        lines.push(Line { next: blocker.hint.clone(), last_resorts, ..blocked });
     }
     if operation.state == OperationState::Running {
         lines

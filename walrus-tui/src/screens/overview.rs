@@ -73,7 +73,8 @@ fn line(fact: &Fact) -> Line {
         cell = cell.linked(Link::to(object.kind, &object.name));
     }
     let is_nested = finding.caused_by.is_some();
-    Line { next: finding.next.clone(), is_nested, ..Line::sentence(cell) }
+    let last_resorts = finding.last_resorts.clone();
+    Line { next: finding.next.clone(), last_resorts, is_nested, ..Line::sentence(cell) }
 }
 
 fn by_rack<'a>(app: &'a App, snapshot: &'a Snapshot) -> Panel<'a> {

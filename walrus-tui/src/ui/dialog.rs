@@ -43,6 +43,7 @@ pub(super) fn draw(app: &App, dialog: &Dialog, canvas: &mut Canvas<'_>) {
         Dialog::Refused(why) => {
             let mut told = vec![(Style::Error, why.message.clone())];
             told.extend(why.hint.iter().map(|hint| (Style::Text, hint.clone())));
+            told.extend(why.last_resorts.iter().map(|step| (Style::Warn, step.to_string())));
             told.push((
                 Style::Dim,
                 "esc closes this; the screens Operations and Journal list what was changed".into(),
@@ -119,6 +120,7 @@ fn told(plan: &Proposal) -> Vec<(Style, String)> {
     for refusal in refusals {
         told.push((Style::Error, format!("x  {}", refusal.message)));
         told.extend(refusal.hint.iter().map(|hint| (Style::Text, format!("   {hint}"))));
+        told.extend(refusal.last_resorts.iter().map(|step| (Style::Warn, format!("   {step}"))));
     }
     if let Some(numbers) = plan.impact_in_words() {
         told.extend([(Style::Text, String::new()), (Style::Dim, numbers)]);

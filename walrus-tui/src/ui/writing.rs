@@ -2,6 +2,8 @@
 
 use std::ops::Range;
 
+use walrus_admin_api::LastResort;
+
 use super::{
     paint::Canvas,
     payload::{self, Format, LINES_MAX},
@@ -10,6 +12,7 @@ use super::{
 };
 use crate::{
     format::record::{self, LABEL},
+    model::change::Level,
     source::latest::Item,
     view::{Line, Shape, Text, Tone},
 };
@@ -62,6 +65,12 @@ fn rows(text: &Text, width: usize, theme: Theme, has_room: bool) -> (Vec<Row>, R
             const NEXT: &str = "next:";
             let parts = wrapped(next, room.saturating_sub(x + NEXT.len() + 1));
             add(&mut all, (x, NEXT, Tone::Dim), x + NEXT.len() + 1, parts, Tone::Plain);
+        }
+        for last_resort in line.last_resorts.iter().filter(|_| has_room || is_chosen) {
+            let label = (x, LastResort::LABEL, Tone::Level(Level::Warn));
+            let column = x + LastResort::LABEL.len() + 1;
+            let parts = wrapped(&last_resort.after_label(), room.saturating_sub(column));
+            add(&mut all, label, column, parts, Tone::Plain);
         }
         if is_chosen {
             chosen = first..all.len();

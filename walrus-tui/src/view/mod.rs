@@ -8,6 +8,8 @@ mod chart;
 mod pictures;
 mod table;
 
+use walrus_admin_api::LastResort;
+
 pub use self::{
     cell::{Cell, Shape, Tone},
     chart::{Chart, Combine, Curve, Mark, Sampled, Unit},
@@ -111,6 +113,8 @@ pub struct Line {
     pub cell: Cell,
     /// What to do about it.
     pub next: Option<String>,
+    /// The steps that can lose data.
+    pub last_resorts: Vec<LastResort>,
     /// Whether it belongs to the line above it.
     pub is_nested: bool,
 }
@@ -118,7 +122,7 @@ pub struct Line {
 impl Line {
     #[must_use]
     pub fn fact(label: &'static str, cell: impl Into<Cell>) -> Self {
-        Self { label, cell: cell.into(), next: None, is_nested: false }
+        Self { label, cell: cell.into(), next: None, last_resorts: Vec::new(), is_nested: false }
     }
 
     #[must_use]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use walrus_admin_api::{
-    ApiError, Code, Endpoint,
+    ApiError, Code, Endpoint, LastResort,
     cluster::{
         BootstrapRequest, ClusterStatus, FormAnswer, Identity, JoinRequest, ProcessState,
         SelfStatus,
@@ -256,14 +256,21 @@ async fn until_formed(
 
 /// Splits the reason that a node reports into the cause and the next step.
 fn not_formed(reason: &str) -> Failure {
+    const WHAT: &str = "the node could not do this";
     let reason = reason.strip_prefix("failed: ").unwrap_or(reason);
     let reason = reason.strip_prefix("starting: ").unwrap_or(reason);
-    let (why, next) = match reason.split_once("\n  next: ") {
-        Some((why, next)) => (why, Some(next)),
-        None => (reason, None),
+    let Some((why, advice)) = reason.split_once("\n  next: ") else {
+        return Failure::new(Exit::Refused, WHAT, reason);
     };
-    let failure = Failure::new(Exit::Refused, "the node could not do this", why);
-    next.into_iter().fold(failure, Failure::next)
+    let mut failure = Failure::new(Exit::Refused, WHAT, why);
+    let mut next = Vec::new();
+    for line in advice.lines() {
+        match LastResort::parse(line.trim_start()) {
+            Some(last_resort) => failure.last_resorts.push(last_resort),
+            None => next.push(line),
+        }
+    }
+    failure.next(next.join("\n"))
 }
 
 async fn health(
@@ -300,14 +307,19 @@ async fn health(
 fn health_text(health: &ClusterHealth) -> String {
     let lines = |findings: &[Finding]| {
         let mut text = String::new();
-        let mut last_step = None;
-        for Finding { severity, message, next, caused_by, .. } in findings {
+        let mut last_advice = Vec::new();
+        for finding in findings {
+            let Finding { severity, message, caused_by, .. } = finding;
             let indent = if caused_by.is_some() { "  " } else { "" };
             text += &format!("  {:8}  {indent}{}\n", severity.name(), printable(message));
-            if let Some(next) = next.as_ref().filter(|next| last_step.replace(*next) != Some(*next))
-            {
-                text += &format!("            {indent}next: {}\n", printable(next));
+            let advice = finding.advice_lines();
+            if advice.is_empty() || advice == last_advice {
+                continue;
             }
+            for line in &advice {
+                text += &format!("            {indent}{line}\n");
+            }
+            last_advice = advice;
         }
         text
     };
@@ -359,6 +371,7 @@ mod tests {
     fn what_a_node_says_when_it_gives_up_is_told_with_its_next_step() {
         for (reason, why, next) in [
             ("failed: n2 may not\n  next: remove it", "n2 may not", Some("remove it")),
+            ("failed: no\n  next: wait\n  last resort (loses all): go", "no", Some("wait")),
             ("failed: the disk is gone", "the disk is gone", None),
             ("the node failed", "the node failed", None),
         ] {

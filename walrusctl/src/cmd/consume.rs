@@ -262,7 +262,7 @@ async fn committed(
                 committed.offset, committed.partition
             );
             return Err(Failure::new(Exit::Refused, "nothing was read", why)
-                .next(format!("walrusctl group reset {group} --topic {topic}")));
+                .next(format!("walrusctl group reset {group} --topic {topic} --to earliest")));
         }
         offsets.insert(committed.partition, committed.offset);
     }

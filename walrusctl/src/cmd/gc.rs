@@ -1,6 +1,7 @@
 //! `walrusctl gc`.
 
 use walrus_admin_api::{
+    LastResort,
     gc::{
         DueSegment, GcStatus, HeldSegment, NextSegment, NodeGc, ResumeRequest, Resumed,
         RetentionPause,
@@ -123,7 +124,7 @@ fn status_text(status: &GcStatus) -> String {
         status.items.iter().filter_map(|report| Some((report.node, report.gc.as_ref()?.pause?)));
     for (node, pause) in pauses {
         text += &format!("\n{}\n", paused_text(node, &pause));
-        text += "next: correct the clock; if its new time is correct: walrusctl gc resume\n";
+        text += &format!("next: correct the clock\n{}\n", LastResort::resume_retention());
     }
     let waiting: Vec<Vec<String>> = status.items.iter().flat_map(waiting).collect();
     if !waiting.is_empty() {

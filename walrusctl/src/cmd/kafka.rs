@@ -88,6 +88,6 @@ impl From<Error> for Failure {
             Exit::Unreachable => "unreachable".to_owned(),
             _ => "failed".to_owned(),
         });
-        Self { exit, code, message, next: next.map(str::to_owned) }
+        Self { exit, code, message, next: next.map(str::to_owned), last_resorts: Vec::new() }
     }
 }

@@ -310,8 +310,8 @@ fn what_now(told: &Operation) -> String {
     let mut text = told.now.clone();
     for blocker in &told.blockers {
         text += &format!("; {}", blocker.message);
-        if let Some(hint) = &blocker.hint {
-            text += &format!(" ({hint})");
+        if let Some(advice) = blocker.advice() {
+            text += &format!(" ({advice})");
         }
     }
     text

@@ -78,8 +78,11 @@ pub(super) async fn trouble_lines(object: &Object, client: &Client, console: &Co
 }
 
 fn trouble_text(finding: &Finding) -> String {
-    let next = finding.next.as_ref().map(|next| format!("next: {}\n", printable(next)));
-    format!("\ntrouble: {}\n{}", printable(&finding.message), next.unwrap_or_default())
+    format!("\ntrouble: {}\n{}", printable(&finding.message), advice_text(finding))
+}
+
+fn advice_text(finding: &Finding) -> String {
+    finding.advice_lines().into_iter().map(|line| line + "\n").collect()
 }
 
 fn text(why: &Why) -> String {
@@ -95,8 +98,5 @@ fn text(why: &Why) -> String {
             text += &format!("  {}\n", printable(line));
         }
     }
-    if let Some(next) = &why.cause.next {
-        text += &format!("next: {}\n", printable(next));
-    }
-    text
+    text + &advice_text(&why.cause)
 }

@@ -128,7 +128,7 @@ impl Port {
     ) -> Result<registry::Response, Error> {
         let with_code = |code: Code| {
             move |why: ApiError| {
-                code.because(format_args!("{}; {}", why.message, why.hint.unwrap_or_default()))
+                code.because(format_args!("{}; {}", why.message, why.advice().unwrap_or_default()))
             }
         };
         let (head, body) = request.into_parts();

@@ -14,6 +14,7 @@ use std::{
 };
 
 use futures::future::join_all;
+use walrus_admin_api::LastResort;
 use walrus_broker::{
     peer::{HelloRefusal, PeerIdentity, PeerTls, Peers},
     peer_node::{self, Claim, JoinError, PeerNode, Visit},
@@ -105,8 +106,8 @@ impl Replacement {
                 Err(JoinError::NoAnswer(why)) => failure = failure.or(Some(why)),
                 Err(JoinError::NoCluster) => {
                     failure = Some(format!(
-                        "the node at {at} is still starting, or has no metadata quorum; next: if \
-                         most voters are lost for good, see walrusd recover --help"
+                        "the node at {at} is still starting, or has no metadata quorum; {}",
+                        LastResort::recover()
                     ));
                 }
             }
@@ -119,8 +120,9 @@ impl Replacement {
         if let Some(Visit { node, cluster, .. }) = visit {
             return Some(format!(
                 "{node} of cluster {cluster} connects to this address, so this node creates no \
-                 second cluster; next: name {node} in --join, or see walrusd recover --help if most \
-                 voters are lost; for a new cluster, stop the old nodes"
+                 second cluster; next: name {node} in --join; for a new cluster, stop the old \
+                 nodes; {}",
+                LastResort::recover()
             ));
         }
         (listening_since.elapsed() < LISTEN_FOR).then(|| {

@@ -4,7 +4,7 @@ use std::{fmt, ops::Range, path::PathBuf};
 
 use anyhow::Result;
 use serde::Serialize;
-use walrus_admin_api::{finding::count, printable};
+use walrus_admin_api::{LastResort, advice_lines, finding::count, printable};
 use walrus_broker::disks::list::first_line;
 use walrus_metadata::{Digest, Metadata, Sealed, SegmentKey};
 use walrus_storage::{
@@ -21,8 +21,7 @@ use super::{
 
 const REPLACE: &str = "replace this node as after a lost disk: docs/runbooks.md";
 const SCRUB: &str = "start the node with walrusd --scrub: it repairs this from another replica";
-const NO_REPLICA: &str = "no other node has a replica: restore the file from a backup, or skip \
-                          these offsets with walrusctl group reset";
+const NO_REPLICA: &str = "no other node has a replica: restore the file from a backup";
 
 #[derive(Debug, Serialize)]
 #[serde(tag = "kind", rename = "StorageReport")]
@@ -80,6 +79,21 @@ struct Finding {
     damage: bool,
     what: String,
     next: &'static str,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    last_resorts: Vec<LastResort>,
+}
+
+impl Finding {
+    fn new(damage: bool, what: String, next: &'static str) -> Self {
+        let mut last_resorts = Vec::new();
+        if next == NO_REPLICA {
+            last_resorts.push(LastResort::new(
+                "skip these offsets with walrusctl group reset",
+                "these records for that group",
+            ));
+        }
+        Self { damage, what, next, last_resorts }
+    }
 }
 
 pub(super) fn of(folder: &Folder, verified: bool) -> Result<Report> {
@@ -131,7 +145,7 @@ impl Report {
     }
 
     fn damage(&mut self, what: String, next: &'static str) {
-        self.findings.push(Finding { damage: true, what, next });
+        self.findings.push(Finding::new(true, what, next));
     }
 
     fn add_log(&mut self, StoreOpened { wal, .. }: &StoreOpened) {
@@ -229,7 +243,7 @@ impl Report {
                 } else {
                     "start the node: it copies them from another replica"
                 };
-                self.findings.push(Finding { damage, what, next });
+                self.findings.push(Finding::new(damage, what, next));
             }
             if let Some(mut check) = segment.check()?.filter(|_| self.verified) {
                 std::iter::from_fn(|| check.step()).for_each(&mut *step);
@@ -252,7 +266,7 @@ impl Report {
                 {
                     let what = format!("{name}: its {file} file is damaged");
                     let next = "start the node with --scrub: it writes the file again";
-                    self.findings.push(Finding { damage: false, what, next });
+                    self.findings.push(Finding::new(false, what, next));
                 }
             } else if segment.end().is_err() {
                 problems.push(damaged(end..end));
@@ -340,8 +354,11 @@ impl fmt::Display for Report {
             }
         }
         writeln!(f)?;
-        for Finding { damage, what, next } in &self.findings {
-            writeln!(f, "{}: {what}\n  next: {next}", if *damage { "DAMAGED" } else { "note" })?;
+        for Finding { damage, what, next, last_resorts } in &self.findings {
+            writeln!(f, "{}: {what}", if *damage { "DAMAGED" } else { "note" })?;
+            for line in advice_lines(Some(next), last_resorts) {
+                writeln!(f, "  {line}")?;
+            }
         }
         f.write_str(match (self.verdict(), self.verified) {
             (Verdict::Damaged, _) => "The directory is damaged.",

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::LastResort;
+
 /// What went wrong. Codes are never renamed. Clients read a code that they do not know as `other`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
@@ -128,15 +130,18 @@ pub struct ApiError {
     pub code: Code,
     /// One sentence: what went wrong and why.
     pub message: String,
-    /// What to do next.
+    /// What to do next. It never loses data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
+    /// The steps that can lose data, for when nothing else helps.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub last_resorts: Vec<LastResort>,
 }
 
 impl ApiError {
     /// An error without a next step.
     pub fn new(code: Code, message: impl Into<String>) -> Self {
-        Self { code, message: message.into(), hint: None }
+        Self { code, message: message.into(), hint: None, last_resorts: Vec::new() }
     }
 
     /// Adds the next step.
@@ -144,6 +149,26 @@ impl ApiError {
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
+    }
+
+    /// Adds a step that can lose data. `loses` continues the word "loses", as in `all records of
+    /// orders`.
+    #[must_use]
+    pub fn last_resort(self, step: impl Into<String>, loses: impl Into<String>) -> Self {
+        self.with_last_resort(LastResort::new(step, loses))
+    }
+
+    #[must_use]
+    pub fn with_last_resort(mut self, last_resort: LastResort) -> Self {
+        self.last_resorts.push(last_resort);
+        self
+    }
+
+    /// The next step and the last resorts, for places that have only one line.
+    pub fn advice(&self) -> Option<String> {
+        let mut steps: Vec<String> = self.hint.iter().cloned().collect();
+        steps.extend(self.last_resorts.iter().map(LastResort::to_string));
+        (!steps.is_empty()).then(|| steps.join("; "))
     }
 }
 

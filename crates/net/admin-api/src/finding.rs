@@ -11,7 +11,10 @@ use utoipa::ToSchema;
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs, time::Utc};
 
 pub use self::codes::{CodeDescription, FindingCode, Section};
-use crate::escape::{escape, in_shell};
+use crate::{
+    LastResort, advice_lines,
+    escape::{escape, in_shell},
+};
 
 /// The severity of a finding.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
@@ -46,9 +49,12 @@ pub struct Finding {
     pub subject: String,
     /// One sentence.
     pub message: String,
-    /// What to do next.
+    /// What to do next. It never loses data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
+    /// The steps that can lose data, for when nothing else helps.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub last_resorts: Vec<LastResort>,
     /// What to look at.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub object: Option<Object>,
@@ -138,6 +144,22 @@ impl Finding {
         Self { next: Some(next.into()), ..self }
     }
 
+    /// Adds a step that can lose data. `loses` continues the word "loses", as in `all records of
+    /// orders`.
+    pub fn last_resort(self, step: impl Into<String>, loses: impl Into<String>) -> Self {
+        self.with_last_resort(LastResort::new(step, loses))
+    }
+
+    pub fn with_last_resort(mut self, last_resort: LastResort) -> Self {
+        self.last_resorts.push(last_resort);
+        self
+    }
+
+    /// Its next step and its last resorts, one labelled line for each.
+    pub fn advice_lines(&self) -> Vec<String> {
+        advice_lines(self.next.as_deref(), &self.last_resorts)
+    }
+
     pub fn about(self, object: Option<Object>) -> Self {
         Self { object, ..self }
     }
@@ -194,6 +216,7 @@ pub fn finding(
         subject: subject.to_string(),
         message: message.into(),
         next: None,
+        last_resorts: Vec::new(),
         object: None,
         concerns: Vec::new(),
         caused_by: None,

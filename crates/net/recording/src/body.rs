@@ -64,6 +64,10 @@ pub enum DecodeError {
 
 /// A message in the file. The names of variants and fields are part of the file format.
 #[derive(Debug, Serialize, Deserialize)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "only one exists at a time, to be encoded or decoded"
+)]
 enum Kept<'a> {
     /// A full snapshot, or a delta to the previous one.
     Snapshot(Cow<'a, Snapshot>),

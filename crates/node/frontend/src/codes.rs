@@ -532,7 +532,7 @@ impl From<&ApiError> for Refusal {
             Code::NotLoggedIn | Code::NoRight => ResponseError::ClusterAuthorizationFailed,
             Code::Internal | Code::Other => ResponseError::UnknownServerError,
         };
-        let hint = error.hint.as_ref().map_or_else(String::new, |hint| format!("; {hint}"));
+        let hint = error.advice().map_or_else(String::new, |hint| format!("; {hint}"));
         Self::new(code, format!("{}{hint}", error.message))
     }
 }

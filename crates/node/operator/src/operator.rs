@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use walrus_admin_api::{ApiError, Code, finding::Finding};
+use walrus_admin_api::{ApiError, Code, LastResort, finding::Finding};
 use walrus_broker::{Broker, partition::follower_events::is_cut_off, tasks::Tasks};
 use walrus_frontend::Frontend;
 use walrus_links::Links;
@@ -126,6 +126,7 @@ impl Operator {
             ms / 1_000
         );
         Err(ApiError::new(Code::Unavailable, what)
-            .hint("start the nodes that walrusctl cluster health names; if they are lost for good: walrusd recover --help"))
+            .hint("start the nodes that walrusctl cluster health names")
+            .with_last_resort(LastResort::recover()))
     }
 }

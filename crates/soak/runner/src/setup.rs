@@ -250,7 +250,10 @@ pub async fn topics(cluster: &Cluster, undos: &Undos, playbook: &Playbook) -> Re
             Err(why) if why.code() == Some(ResponseError::TopicAlreadyExists) => {
                 let why =
                     "the topic exists, and its records would be mistaken for those of this run";
-                let next = format!("delete it: walrusctl topic delete {name}");
+                let next = format!(
+                    "use another topic in the playbook; last resort (loses all records of {name}): \
+                     walrusctl topic delete {name}"
+                );
                 return Err(Error::new(Kind::Refused, what, why).next(next));
             }
             Err(why) => return Err(Error::new(Kind::Failed, what, why)),

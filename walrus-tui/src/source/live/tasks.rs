@@ -46,6 +46,7 @@ async fn connect(client: &Client) -> Result<kafka::Client, ApiError> {
         code: Code::Unavailable,
         message: error.why,
         hint: error.next.map(Into::into),
+        last_resorts: Vec::new(),
     })
 }
 

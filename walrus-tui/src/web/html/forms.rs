@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use uuid::Uuid;
-use walrus_admin_api::{ApiError, plan::Danger, printable};
+use walrus_admin_api::{ApiError, LastResort, plan::Danger, printable};
 
 use super::document;
 use crate::{
@@ -165,6 +165,9 @@ fn error(why: &ApiError) -> Markup {
     html! {
         p.error role="alert" { (printable(&why.message)) }
         @if let Some(hint) = &why.hint { p { span.dim { "next: " } (printable(hint)) } }
+        @for last_resort in &why.last_resorts {
+            p { span.warn { (LastResort::LABEL) } " " (printable(&last_resort.after_label())) }
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! Writes the panels of a page.
 
 use maud::{Markup, html};
-use walrus_admin_api::printable;
+use walrus_admin_api::{LastResort, printable};
 
 use super::{Frame, cell::cell, chart, pictures, table};
 use crate::{
@@ -59,6 +59,9 @@ fn line(frame: &Frame<'_>, line: &Line) -> Markup {
                 (cell(frame, &line.cell))
                 @if let Some(next) = &line.next {
                     .next { span.label { "next: " } (cell(frame, &Cell::from(next.as_str()))) }
+                }
+                @for last_resort in &line.last_resorts {
+                    .next { span.warn { (LastResort::LABEL) } " " (printable(&last_resort.after_label())) }
                 }
             }
         }

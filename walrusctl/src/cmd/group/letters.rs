@@ -74,7 +74,10 @@ pub(super) async fn read(
         if kept > LETTERS_MAX {
             let why = format!("there are more than {LETTERS_MAX} letters");
             let failure = Failure::new(Exit::Refused, "nothing was sent", why);
-            return Err(failure.next("choose a later --since, or use walrusctl group reset"));
+            return Err(failure.next("choose a later --since").last_resort(
+                "move the group with walrusctl group reset",
+                "its offsets and the state of its queue",
+            ));
         }
     }
     Ok(by_origin)

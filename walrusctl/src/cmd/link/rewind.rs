@@ -7,6 +7,7 @@
 use std::{cmp::Reverse, collections::BTreeMap, ops::Range};
 
 use walrus_admin_api::{
+    LastResort,
     finding::count,
     link::{LinkAction, LinkPlan, LinkRequest, LinkState, LinkStatus},
     plan::Danger,
@@ -104,10 +105,11 @@ impl Rewind<'_> {
             "{} was not rewound, because the source has not stored its records in {name}",
             self.partition
         );
-        Err(Failure::new(Exit::Failed, what, why.to_string()).next(format!(
-            "use a login that may write there with --source-config, or let this site write the \
-             topic: walrusctl link failover {name}"
-        )))
+        let mut failure = Failure::new(Exit::Failed, what, why.to_string());
+        failure
+            .last_resorts
+            .push(LastResort::link_failover("let this site write the topic", &name));
+        Err(failure.next("use a login that may write there with --source-config"))
     }
 }
 

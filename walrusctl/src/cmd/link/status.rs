@@ -65,8 +65,8 @@ fn link_text(link: &LinkStatus, rows: Rows) -> String {
     }
     for finding in &link.findings {
         text += &format!("\n{}: {}\n", finding.severity.name(), printable(&finding.message));
-        if let Some(next) = &finding.next {
-            text += &format!("  next: {}\n", printable(next));
+        for line in finding.advice_lines() {
+            text += &format!("  {line}\n");
         }
     }
     // A problem becomes a finding only when it lasts, and the table of topics has no column for it.

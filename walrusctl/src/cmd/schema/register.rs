@@ -139,7 +139,8 @@ async fn check_latest(registry: &Registry, subject: &str, id: i32) -> Result<(),
     }
     let why = format!("{subject}@{} is the latest version, and has another schema", latest.version);
     Err(Failure::new(Exit::Failed, "the registry has not rolled back", why)
-        .next("upgrade all nodes, or delete the newer versions with walrusctl schema delete"))
+        .next("upgrade all nodes")
+        .last_resort("delete the newer versions with walrusctl schema delete", "those versions"))
 }
 
 /// The registration has succeeded, so a failure to read the latest version only costs the note.

@@ -87,7 +87,9 @@ async fn plan(kafka: &Kafka, place: Place, position: Position) -> Result<Deletio
             && offset > bounds.end
         {
             let failure = usage(&format!("{topic}/{index} ends at offset {}", bounds.end));
-            return Err(failure.next("to delete all records: --before end"));
+            return Err(failure
+                .next("check the offset")
+                .last_resort("--before end", format!("all records of {topic}/{index}")));
         }
         // A signed offset is relative to the offset of a group, and there is none here.
         let offset =

@@ -62,7 +62,14 @@ impl Limit {
             | Self::SchemaBytes
             | Self::Metadata => warning(code, "cluster", format!("the cluster {has}")),
         };
-        Some(found.next(next))
+        let found = found.next(next);
+        if matches!(self, Self::SchemaVersions | Self::SchemaBytes) {
+            return Some(found.last_resort(
+                "walrusctl schema delete --permanent",
+                "the schema, without which its records cannot be decoded",
+            ));
+        }
+        Some(found)
     }
 
     const fn wording(self) -> Wording {
@@ -90,8 +97,8 @@ impl Limit {
                 } else {
                     "schema versions"
                 },
-                next: "at the limit no schema can be registered; walrusctl schema delete \
-                       --permanent",
+                next: "at the limit no schema can be registered; find unused ones: walrusctl \
+                       schema list",
             },
             Self::Connections(_) => Wording {
                 code: FindingCode::ConnectionsNearLimit,

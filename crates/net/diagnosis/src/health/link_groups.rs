@@ -45,10 +45,9 @@ pub fn waits(link: &str, group: &LinkGroup) -> Option<Finding> {
         Some(GroupObstacle::RecordsMissing) => {
             format!("walrusctl link status shows the lag; to join and repeat records: {release}")
         }
-        Some(GroupObstacle::OffsetsRemoved) => format!(
-            "to start over: walrusctl group delete {quoted}; to continue at the copied offsets: \
-             {release}"
-        ),
+        Some(GroupObstacle::OffsetsRemoved) => {
+            format!("to continue at the copied offsets: {release}")
+        }
         Some(GroupObstacle::NotCompared) | None => {
             format!("bring the source back; if the group does not work there any more: {release}")
         }
@@ -59,7 +58,15 @@ pub fn waits(link: &str, group: &LinkGroup) -> Option<Finding> {
     let verb = if group.waiting_ms.is_some() { "waits" } else { "would have to wait" };
     let what = format!("group {name} {verb} for link {link}: {reason}");
     let object = ObjectKind::Group.named(name);
-    Some(finding(severity, FindingCode::LinkGroupWaits, name, what).next(next).about(Some(object)))
+    let waits = finding(severity, FindingCode::LinkGroupWaits, name, what);
+    let waits = waits.next(next).about(Some(object));
+    if obstacle == Some(GroupObstacle::OffsetsRemoved) {
+        return Some(waits.last_resort(
+            format!("to start over: walrusctl group delete {quoted}"),
+            "the copied offsets of the group",
+        ));
+    }
+    Some(waits)
 }
 
 /// The offsets of the group differ, and the link leaves them as they are.
@@ -72,10 +79,12 @@ pub fn differs(link: &str, group: &LinkGroup) -> Option<Finding> {
         "group {name} has other offsets than at the source of link {link}: {}",
         group.differences_line(NAMED_MAX)
     );
-    let next = "reset or delete the group in the cluster whose offsets are wrong; walrusctl link \
-                status shows both";
     let object = ObjectKind::Group.named(name);
-    Some(warning(FindingCode::LinkOffsetsDiffer, name, what).next(next).about(Some(object)))
+    let differs = warning(FindingCode::LinkOffsetsDiffer, name, what).about(Some(object));
+    Some(differs.next("see which offsets are wrong: walrusctl link status shows both").last_resort(
+        "reset or delete the group in the cluster whose offsets are wrong",
+        "the offsets of the group in that cluster",
+    ))
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! The findings of links.
 
 use walrus_admin_api::{
+    LastResort,
     finding::{Finding, FindingCode, critical, lasting, note, warning},
     link::{LinkPartition, LinkState},
 };
@@ -20,16 +21,21 @@ pub fn of_partition(link: &str, topic: &str, partition: &LinkPartition) -> Optio
     let says = |verb| sentence(link, verb, topic, partition);
     match partition.state {
         LinkState::SourceRecreated => {
-            let next = format!(
-                "to copy the new topic instead: walrusctl topic delete {topic}, and then walrusctl \
-                 link retry {topic}; {}",
-                fail_over(topic)
-            );
-            Some(warning(FindingCode::LinkSourceGone, topic, says("does not copy")).next(next))
+            let gone = warning(FindingCode::LinkSourceGone, topic, says("does not copy"));
+            let gone =
+                gone.next(format!("decide which topic to keep: walrusctl link status {link}"));
+            Some(gone.with_last_resort(fail_over(topic)).last_resort(
+                format!(
+                    "to copy the new topic instead: walrusctl topic delete {topic}, and then \
+                     walrusctl link retry {topic}"
+                ),
+                format!("all records of the mirror {topic}"),
+            ))
         }
         LinkState::SourceGone => {
-            let what = says("does not copy");
-            Some(warning(FindingCode::LinkSourceGone, topic, what).next(fail_over(topic)))
+            let gone = warning(FindingCode::LinkSourceGone, topic, says("does not copy"));
+            let next = format!("check at the source whether {topic} was deleted on purpose");
+            Some(gone.next(next).with_last_resort(fail_over(topic)))
         }
         LinkState::Failing => Some(failing(link, &says("fails at"))),
         LinkState::Paused => Some(paused(link)),
@@ -49,19 +55,17 @@ fn needs_operator(link: &str, topic: &str, partition: &LinkPartition) -> Option<
             Some(critical(FindingCode::SourceWrittenAfterCut, topic, what).next(next))
         }
         LinkState::Diverged | LinkState::Stopped if partition.cut.is_some() => {
-            let next = format!(
-                "walrusctl link verify {link} shows what differs; to stop sending records back: \
-                 walrusctl link failover {topic}"
-            );
-            Some(stopped("does not send back").next(next))
+            let next = format!("walrusctl link verify {link} shows what differs");
+            let fail_over = LastResort::link_failover("to stop sending records back", topic);
+            Some(stopped("does not send back").next(next).with_last_resort(fail_over))
         }
         LinkState::Diverged => {
             let rewind = format!("to follow the source: walrusctl link rewind {topic}");
-            Some(stopped("has stopped").next(format!("{rewind}; {}", fail_over(topic))))
+            Some(stopped("has stopped").next(rewind).with_last_resort(fail_over(topic)))
         }
         LinkState::Stopped => {
             let retry = format!("when the cause is gone: walrusctl link retry {topic}");
-            Some(stopped("has stopped").next(format!("{retry}; {}", fail_over(topic))))
+            Some(stopped("has stopped").next(retry).with_last_resort(fail_over(topic)))
         }
         LinkState::Stale => {
             let next = format!("walrusctl link verify {link}");
@@ -95,8 +99,8 @@ fn sentence(link: &str, verb: &str, topic: &str, partition: &LinkPartition) -> S
     format!("link {link} {verb} {topic}/{}: {problem}", partition.partition)
 }
 
-fn fail_over(topic: &str) -> String {
-    format!("to use the mirror as it is: walrusctl link failover {topic}")
+fn fail_over(topic: &str) -> LastResort {
+    LastResort::link_failover("to use the mirror as it is", topic)
 }
 
 /// The next step for records that were written after the cut at a source that is to follow.

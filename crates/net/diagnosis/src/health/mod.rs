@@ -10,8 +10,8 @@
 //! | note | intended, or harmless | ok, unless other findings are worse |
 //!
 //! Each finding names the topics or nodes that it is about and a next step that cannot lose data.
-//! `docs/health.md` describes what to do when a disk is lost for good. Read next: `findings.rs`,
-//! which calls the rules.
+//! A step that can is a last resort, which says what it loses. Read next: `findings.rs`, which
+//! calls the rules.
 
 mod causes;
 mod findings;

@@ -9,13 +9,12 @@ pub(super) const ADD_NODE: &str = "add a node: walrusd --join HOST:PEERPORT";
 
 /// The next step for nodes that are down.
 pub(super) fn start(nodes: &[NodeId]) -> String {
-    start_or(nodes, "see \"Replace a lost disk\" in docs/runbooks.md")
-}
-
-/// As [`start`], with another place to look if the disks are lost.
-pub(super) fn start_or(nodes: &[NodeId], if_lost: &str) -> String {
     let disks_are = if nodes.len() == 1 { "its disk is" } else { "their disks are" };
-    format!("start walrusd on {} again (if {disks_are} lost for good: {if_lost})", names(nodes))
+    format!(
+        "start walrusd on {} again (if {disks_are} lost for good: see \"Replace a lost disk\" in \
+         docs/runbooks.md)",
+        names(nodes)
+    )
 }
 
 /// `n1, n3`.

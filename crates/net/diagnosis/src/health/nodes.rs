@@ -1,6 +1,7 @@
 //! The findings about one node, from the metadata and from the node's own response.
 
 use walrus_admin_api::{
+    LastResort,
     cluster::{ProcessState, SelfStatus},
     finding::{Finding, FindingCode, count, critical, millis, note, warning},
     gc::RetentionPause,
@@ -226,14 +227,24 @@ fn damaged(id: NodeId, all: &[DamagedSegment], kind: DamageKind) -> Option<Findi
                  and cannot be healed: {why}",
                 to.plus(-1)
             );
-            let next = format!(
-                "if a replica is down or the bucket's object is missing, bring it back, and the \
-                 node heals the segment; if no intact copy is left: walrusctl topic delete-records \
-                 {topic}/{partition} --before the end of the segment, which deletes all earlier \
-                 records too, or stop {id} and run walrusctl segment give-up {topic}/{partition}, \
-                 which gives up intact records of {id} too (docs/disks.md)"
-            );
-            critical(FindingCode::SegmentDamaged, id, what).next(next)
+            let next = "if a replica is down or the bucket's object is missing, bring it back, and \
+                        the node heals the segment";
+            critical(FindingCode::SegmentDamaged, id, what)
+                .next(next)
+                .last_resort(
+                    format!(
+                        "if no intact copy is left: walrusctl topic delete-records \
+                         {topic}/{partition} --before the end of the segment"
+                    ),
+                    format!("this segment and all earlier records of {topic}/{partition}"),
+                )
+                .last_resort(
+                    format!(
+                        "or stop {id} and run walrusctl segment give-up {topic}/{partition} \
+                         (docs/disks.md)"
+                    ),
+                    format!("all sealed segments of {topic}/{partition} that only {id} has"),
+                )
         }
         DamageKind::ProducerState => {
             let what = format!("{state} is damaged on the disk of {id} and not healed yet: {why}");
@@ -341,7 +352,7 @@ fn paused(id: NodeId, pause: &RetentionPause) -> Finding {
         Span(ahead),
         Utc::from(clock_ms)
     );
-    let next = "correct the clock, and retention continues by itself; if the clock is correct: \
-                walrusctl gc resume";
-    warning(FindingCode::RetentionPaused, id, what).next(next)
+    warning(FindingCode::RetentionPaused, id, what)
+        .next("correct the clock, and retention continues by itself")
+        .with_last_resort(LastResort::resume_retention())
 }

@@ -1,6 +1,7 @@
 //! The finding about the metadata quorum.
 
 use walrus_admin_api::{
+    LastResort,
     cluster::{ClusterStatus, MetadataQuorum},
     finding::{Finding, FindingCode, Object, critical, lasting, note, warning},
     health::NodeCheck,
@@ -8,7 +9,7 @@ use walrus_admin_api::{
 };
 use walrus_types::NodeId;
 
-use super::next_steps::{ADD_NODE, names, start, start_or};
+use super::next_steps::{ADD_NODE, names, start};
 
 /// The worst that can be said about the quorum.
 pub(super) fn finding(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Finding> {
@@ -19,8 +20,9 @@ pub(super) fn finding(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Fi
         let what =
             format!("no quorum ({} down or cut off): no client can write or read", names(&down));
         let first = down.first().copied().map(Object::node);
-        let next = start_or(&down, "walrusd recover --help");
-        return Some(critical(FindingCode::QuorumLost, "cluster", what).about(first).next(next));
+        let next = format!("start walrusd on {} again", names(&down));
+        let lost = critical(FindingCode::QuorumLost, "cluster", what).about(first).next(next);
+        return Some(lost.with_last_resort(LastResort::recover()));
     }
     if let Some(ms) = silent_ms {
         let me = status.answered_by;

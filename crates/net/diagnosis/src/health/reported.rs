@@ -54,12 +54,12 @@ pub fn unreadable(id: NodeId, all: &[UnreadableSegment]) -> Option<Finding> {
         let next = "it is uploaded again; find the cause: walrusctl bucket check";
         return Some(warning(CODE, id, what).next(next));
     }
-    let next = format!(
-        "consumers wait there: make the object readable again in the store; if it is lost for \
-         good: walrusctl bucket skip {}/{}",
-        first.topic, first.partition
-    );
-    Some(critical(CODE, id, what).next(next))
+    let next = "consumers wait there: make the object readable again in the store";
+    let partition = format!("{}/{}", first.topic, first.partition);
+    Some(critical(CODE, id, what).next(next).last_resort(
+        format!("if the object is lost for good: walrusctl bucket skip {partition}"),
+        format!("this segment and all earlier records of {partition}"),
+    ))
 }
 
 /// ` (and 2 more)` for a message that names only the first of `all`; nothing if there is only one.
@@ -110,10 +110,12 @@ pub fn records_on_lost_disk(id: NodeId, partitions: &[String]) -> Option<Finding
     }
     let partitions = listed(partitions.iter().cloned(), "");
     let what = format!("records of {partitions} cannot be read: only a lost disk of {id} had them");
-    let next = "bring the disk back with walrusctl disk add; if it is lost for good: walrusctl \
-                disk remove --accept-data-loss. Consumers then skip the gap, from feature level \
-                4 on";
-    Some(critical(FindingCode::RecordsOnLostDisk, id, what).next(next))
+    let next = "bring the disk back with walrusctl disk add";
+    Some(critical(FindingCode::RecordsOnLostDisk, id, what).next(next).last_resort(
+        "if the disk is lost for good: walrusctl disk remove --accept-data-loss. Consumers then \
+         skip the gap, from feature level 4 on",
+        format!("the records of {partitions} that only this disk has"),
+    ))
 }
 
 /// The settings of `id` name directories that it does not use.

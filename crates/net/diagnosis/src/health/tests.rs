@@ -395,7 +395,7 @@ fn a_node_whose_clock_jumped_is_a_warning_that_names_the_command_which_goes_on()
     let expected = "the clock of n2 jumped ahead by 400 days to 2027-02-05 12:00:00 UTC: \
                     time-based retention is paused";
     assert_eq!(message, expected);
-    assert!(next.contains("walrusctl gc resume"), "{next}");
+    assert_eq!(next, "correct the clock, and retention continues by itself");
 }
 
 /// Everything that can be wrong, at once or nearly.
@@ -436,7 +436,9 @@ fn every_finding_has_a_next_step_and_none_can_lose_data() {
     for (status, checks) in all_troubles() {
         for finding in judge(&status, checks).findings {
             let next = finding.next.unwrap_or_else(|| panic!("{} has no next step", finding.code));
-            for danger in ["unsafe", "remove", "lower", "shorten", "delete", "wipe", "empty"] {
+            for danger in
+                ["unsafe", "remove", "lower", "shorten", "delete", "wipe", "empty", "recover "]
+            {
                 let other_files = "remove other files";
                 let found = next.replace(other_files, "").contains(danger);
                 assert!(!found, "{}: {next}", finding.code);
@@ -559,9 +561,14 @@ fn damage_that_cannot_be_healed_names_both_ways_out() {
         "why": "no other node has a replica"});
     let mut node = answered(2, "ready");
     node.answer.as_mut().unwrap().damaged = vec![serde_json::from_value(damage).unwrap(); 2];
-    let (message, next) = told(&cluster(3), vec![node]);
+    let damaged = judge(&cluster(3), vec![node]).findings.remove(0);
+    let message = &damaged.message;
     assert!(message.contains("offsets 50 to 99 of t/0 (and 1 more) are damaged"), "{message}");
-    for way in ["topic delete-records t/0", "stop n2 and run walrusctl segment give-up t/0"] {
-        assert!(next.contains(way), "{next}");
+    let lines = damaged.advice_lines();
+    let ways = ["topic delete-records t/0", "stop n2 and run walrusctl segment give-up t/0"];
+    assert_eq!(lines.len(), 1 + ways.len());
+    for (line, way) in lines[1..].iter().zip(ways) {
+        assert!(line.starts_with("last resort (loses ") && line.contains(way), "{line}");
+        assert!(!lines[0].contains(way), "{lines:?}");
     }
 }

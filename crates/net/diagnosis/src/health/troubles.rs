@@ -93,8 +93,11 @@ pub fn disk_filling(node: NodeId, full_in_ms: u64) -> Option<Finding> {
         return None;
     }
     let what = format!("the disk of {node} will be full in {} at this rate", lasting(full_in_ms));
-    let next = "give it more space, or shorten a retention: walrusctl topic list shows the sizes";
-    Some(warning(FindingCode::DiskFilling, node, what).about(Some(Object::node(node))).next(next))
+    let filling = warning(FindingCode::DiskFilling, node, what).about(Some(Object::node(node)));
+    Some(filling.next("give it more space").last_resort(
+        "shorten a retention; walrusctl topic list shows the sizes",
+        "the oldest records of that topic",
+    ))
 }
 
 pub fn no_history(node: NodeId, why: &str) -> Finding {

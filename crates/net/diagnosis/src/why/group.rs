@@ -288,19 +288,20 @@ impl Inquiry<'_> {
         } else if worst.queue.is_none() {
             what += ": its consumer fails or hangs at this record, or has paused the partition";
         }
-        let mut next = format!(
+        let next = format!(
             "see the record: walrusctl consume {topic} -p {partition} --from {offset} -n 1"
         );
-        if worst.queue.is_none() {
-            next += &format!(
-                "; only if the log of the consumer shows that it fails at this record, skip it: \
-                 stop the consumers and run walrusctl group reset {} --topic \
-                 {topic}/{partition} --to {}",
-                in_shell(&self.status.group.group),
-                offset.0.saturating_add(1)
-            );
+        let stuck = self.object.says(Warning, FindingCode::GroupStuck, what).next(next);
+        if worst.queue.is_some() {
+            return Some(stuck);
         }
-        Some(self.object.says(Warning, FindingCode::GroupStuck, what).next(next))
+        let step = format!(
+            "only if the log of the consumer shows that it fails at this record, skip it: stop the \
+             consumers and run walrusctl group reset {} --topic {topic}/{partition} --to {}",
+            in_shell(&self.status.group.group),
+            offset.0.saturating_add(1)
+        );
+        Some(stuck.last_resort(step, format!("the record at offset {offset} for this group")))
     }
 
     fn slow(&self) -> Option<Finding> {

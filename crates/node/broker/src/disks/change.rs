@@ -180,8 +180,9 @@ impl Disks {
         let names = listed(only.iter().cloned(), "");
         if !only.is_empty() && !accept_data_loss {
             let why = format!("{name} may have the only replicas of records of {names}");
-            return Err(refused(why).hint(
-                "bring it back with walrusctl disk add, or give them up with --accept-data-loss",
+            return Err(refused(why).hint("bring it back with walrusctl disk add").last_resort(
+                "give them up with --accept-data-loss",
+                format!("the records of {names} that only this disk has"),
             ));
         }
         if !dry_run {

@@ -71,8 +71,11 @@ pub(super) async fn run(
         }
     }
     copy_all(broker, task, &old, new.as_ref()).await.map_err(|why| {
-        let next = "the old bucket stays in use; to give up what is lost: walrusctl bucket skip, or --discard";
-        Failed::new(Code::Refused, format!("an object cannot be copied: {why}"), next)
+        let next = "the old bucket stays in use; make the object readable, and repeat the command";
+        Failed::new(Code::Refused, format!("an object cannot be copied: {why}"), next).last_resort(
+            "walrusctl bucket skip, or --discard",
+            "all records up to the lost segments, or all that only the old bucket has",
+        )
     })?;
     let url = new.as_ref().map(|bucket| bucket.url().to_string());
     let what = format!(
@@ -126,10 +129,9 @@ fn plan(operator: &Operator, task: &Task, url: Option<&Url>, discard: bool) -> R
             "walrusctl topic alter NAME --set remote.storage.enable=false",
         );
     } else if status.only_stored.segments > 0 && !discard {
-        return refuse(
-            format!("only the bucket has {only_stored}"),
-            "wait until retention has deleted them, or give them up with --discard",
-        );
+        let why = format!("only the bucket has {only_stored}");
+        return Err(Failed::new(Code::Refused, why, "wait until retention has deleted them")
+            .last_resort("give them up with --discard", "the records that only the bucket has"));
     } else {
         task.note("The cluster has no backup afterwards.");
     }

@@ -106,6 +106,12 @@ impl Failed {
     pub fn new(code: Code, why: impl Into<String>, next: &str) -> Self {
         Self(ApiError::new(code, why).hint(next))
     }
+
+    /// Adds a step that can lose data, with what it loses.
+    #[must_use]
+    pub fn last_resort(self, step: &str, loses: &str) -> Self {
+        Self(self.0.last_resort(step, loses))
+    }
 }
 
 impl From<BucketFailure> for Failed {

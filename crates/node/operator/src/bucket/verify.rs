@@ -63,8 +63,9 @@ pub(super) async fn run(broker: &Arc<Broker>, task: &Task, all: bool) -> Result<
     Err(Failed::new(
         Code::Refused,
         why,
-        "put back an earlier version of these objects in the store, or give them up: walrusctl bucket skip",
-    ))
+        "put back an earlier version of these objects in the store",
+    )
+    .last_resort("give them up: walrusctl bucket skip", "these segments and all earlier records"))
 }
 
 /// A gap in the tails of an open segment stays if its leader is one of the `unchecked` nodes.

@@ -156,9 +156,10 @@ fn lost_segment(
             Some(Remains::OnFailedDisk) => {
                 let what =
                     format!("offsets from {} on may be on a failed disk of {node}", key.base);
-                obstacle = Some(ApiError::new(Code::Refused, what).hint(
-                    "bring it back with walrusctl disk add, or give it up with walrusctl disk remove \
-                     --accept-data-loss",
+                let error = ApiError::new(Code::Refused, what);
+                obstacle = Some(error.hint("bring it back with walrusctl disk add").last_resort(
+                    "give it up with walrusctl disk remove --accept-data-loss",
+                    "the records that only this disk has",
                 ));
             }
             // That is damage, which the scrubber heals or reports.

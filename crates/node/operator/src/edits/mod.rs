@@ -145,8 +145,9 @@ fn not_counted(old: &Config, new: &Config) -> Vec<String> {
 /// The first refusal, or the failure of a step: then the steps before it stay done.
 pub async fn carry_out(operator: &Arc<Operator>, edits: Vec<Edit>) -> Result<Edited, ApiError> {
     if edits.iter().any(|edit| matches!(edit, Edit::DeleteRecords { .. })) {
-        return Err(refusal("records are deleted on the client port")
-            .hint("walrusctl topic delete-records"));
+        return Err(refusal(
+            "records are deleted on the client port, as walrusctl topic delete-records does",
+        ));
     }
     let Draft { plan, actions, .. } = draft(operator, edits).await?;
     if let Some(refusal) = plan.refusals.into_iter().next() {

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use walrus_admin_api::{
-    ApiError, Code,
+    ApiError, Code, LastResort,
     finding::count,
     in_shell,
     link::{LinkAction, LinkPlan, LinkRequest, LinkStatus},
@@ -307,8 +307,8 @@ impl<'a> Planner<'a> {
             let planned =
                 plans::promote(&status, topic, &self.request.topics, quiet_ms, &mut self.plan);
             if let Err(why) = planned {
-                let hint = "walrusctl link status; walrusctl link failover takes a mirror as it is";
-                return Err(refusal(why).hint(hint));
+                let fail_over = LastResort::link_failover("to take a mirror as it is", "TOPIC");
+                return Err(refusal(why).hint("walrusctl link status").with_last_resort(fail_over));
             }
         }
         if let Err(why) = self.describe_strays(source).await {
@@ -519,18 +519,19 @@ impl<'a> Planner<'a> {
 /// Rejects the demotion of a topic that the source cannot take over.
 fn not_at_source(name: &str, why: &Halt) -> ApiError {
     let topic = in_shell(name);
-    let hint = if matches!(why, Halt::Recreated) {
-        format!(
+    let error = refusal(format!("{name}: {why}; no topic was demoted"));
+    if matches!(why, Halt::Recreated) {
+        let step = format!(
             "if that is an old mirror, run there: walrusctl topic delete {topic}, and then \
-             walrusctl link retry {topic}; or name only the other topics"
-        )
-    } else {
-        format!(
-            "repeat the command when walrusctl link status at the source shows {name}, which takes \
-             seconds for a new topic; or name only the other topics"
-        )
-    };
-    refusal(format!("{name}: {why}; no topic was demoted")).hint(hint)
+             walrusctl link retry {topic}"
+        );
+        let loses = format!("all records of {name} at the source");
+        return error.hint("name only the other topics").last_resort(step, loses);
+    }
+    error.hint(format!(
+        "repeat the command when walrusctl link status at the source shows {name}, which takes \
+         seconds for a new topic; or name only the other topics"
+    ))
 }
 
 /// Rejects the rewind of a mirror that ends at `end`, if its source is still copying it.

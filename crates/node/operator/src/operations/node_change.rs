@@ -315,10 +315,12 @@ fn not_needed(facts: Facts<'_>, id: NodeId, node: &Node) -> Vec<ApiError> {
             count(sole, "segment")
         );
         let error = ApiError::new(Code::LastCopy, what);
-        found.push(error.hint(format!(
-            "start walrusd on {id} again, so that other nodes can copy them; if it is lost for \
-             good, give them up with walrusctl segment unsafe-seal and segment give-up"
-        )));
+        let hint = format!("start walrusd on {id} again, so that other nodes can copy them");
+        found.push(error.hint(hint).last_resort(
+            "if it is lost for good, give them up with walrusctl segment unsafe-seal and segment \
+             give-up",
+            format!("the records that only {id} has"),
+        ));
     }
     if !holding.is_free() {
         let alone = if sole > 0 { format!(", and no replica of {sole}") } else { String::new() };

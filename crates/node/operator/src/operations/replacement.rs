@@ -155,9 +155,10 @@ fn needed_for_seal(metadata: &Metadata, id: NodeId) -> Option<ApiError> {
     }
     let what =
         format!("{id} may have had the last records of partitions without a leader: {names}");
-    Some(ApiError::new(Code::LastCopy, what).hint(
-        "start the nodes that walrusctl cluster health names; if they are lost for good, give the \
-         records up with walrusctl segment unsafe-seal",
+    let error = ApiError::new(Code::LastCopy, what);
+    Some(error.hint("start the nodes that walrusctl cluster health names").last_resort(
+        "if they are lost for good, give the records up with walrusctl segment unsafe-seal",
+        "the last records of these partitions",
     ))
 }
 

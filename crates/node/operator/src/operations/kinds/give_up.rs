@@ -118,14 +118,28 @@ fn plan_for(metadata: &Metadata, found: &Result<GiveUp, ApiError>) -> Judged {
     let name = partition_name(metadata, give_up.partition);
     if give_up.segments.is_empty() {
         let what = format!("every sealed segment of {name} is on a running node or was uploaded");
-        let hint = format!(
-            "if the bucket has lost one: walrusctl bucket skip {name}; if the open segment is lost: \
-             walrusctl segment unsafe-seal {name}; if one is damaged and cannot be healed: \
-             walrusctl topic delete-records {name} --before the end of that segment, which deletes \
-             all earlier records too, or stop its node and repeat this command, which gives up \
-             intact records of that node too (docs/disks.md)"
-        );
-        return rejected(ApiError::new(Code::NotBlocked, what).hint(hint));
+        let error = ApiError::new(Code::NotBlocked, what)
+            .hint("see what is wrong: walrusctl cluster health")
+            .last_resort(
+                format!("if the bucket has lost one: walrusctl bucket skip {name}"),
+                "that segment and all earlier records",
+            )
+            .last_resort(
+                format!("if the open segment is lost: walrusctl segment unsafe-seal {name}"),
+                "the last records, which only lost replicas have",
+            )
+            .last_resort(
+                format!(
+                    "if one is damaged and cannot be healed: walrusctl topic delete-records {name} \
+                     --before the end of that segment"
+                ),
+                "that segment and all earlier records",
+            )
+            .last_resort(
+                "or stop its node and repeat this command (docs/disks.md)",
+                "all sealed segments of the partition that only that node has",
+            );
+        return rejected(error);
     }
     let mut judged = Judged { changes: true, ..Judged::default() };
     let mut offsets = 0;

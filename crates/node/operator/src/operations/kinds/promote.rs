@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use walrus_admin_api::{
-    ApiError, Code,
+    ApiError, Code, LastResort,
     link::{LinkAction, LinkPlan, LinkRequest},
 };
 use walrus_metadata::{Metadata, Operation, Steer, Topic, Work, link::Stage, security::Role};
@@ -152,6 +152,7 @@ impl Runner for Running<'_> {
 
     fn role_to_cancel(&self) -> Result<Role, ApiError> {
         let error = ApiError::new(Code::Refused, "a promotion that has begun cannot be cancelled");
-        Err(error.hint("walrusctl link failover ends it at once; link demote takes it back"))
+        let error = error.hint("wait for its end; walrusctl link demote then takes it back");
+        Err(error.with_last_resort(LastResort::link_failover("to end it at once", "TOPIC")))
     }
 }

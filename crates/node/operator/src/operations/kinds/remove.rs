@@ -197,10 +197,14 @@ fn blocker(metadata: &Metadata, id: NodeId, failure: &FailedRepair) -> Option<Ap
     let last = end.saturating_sub(1);
     let what =
         format!("{partition}, offsets {first} to {last}: {task} {node} keeps failing: {why}");
-    Some(ApiError::new(Code::Needed, what).hint(format!(
-        "look for the cause: walrusctl cluster health; if the damage cannot be healed, walrusctl \
-         topic delete-records {partition} --before {end} deletes these and all older records"
-    )))
+    let error = ApiError::new(Code::Needed, what);
+    Some(error.hint("look for the cause: walrusctl cluster health").last_resort(
+        format!(
+            "if the damage cannot be healed: walrusctl topic delete-records {partition} --before \
+             {end}"
+        ),
+        format!("all records of {partition} before offset {end}"),
+    ))
 }
 
 /// Whether the controller drops the sealed replicas of a node in removal, each after the check of

@@ -31,10 +31,11 @@ impl Planner for Request {
         if metadata.is_led(chain) {
             let what = format!("{place} has a live leader: {}", open.leader.node);
             let error = ApiError::new(Code::NotBlocked, what);
-            let hint = format!(
-                "its open segment is not lost; if a sealed one is: walrusctl segment give-up {place}"
-            );
-            judged.refusals.push(error.hint(hint));
+            let hint = "its open segment is not lost; see what is wrong: walrusctl cluster health";
+            judged.refusals.push(error.hint(hint).last_resort(
+                format!("if a sealed segment is lost: walrusctl segment give-up {place}"),
+                "the records of sealed segments that no running node has",
+            ));
             return Ok(judged);
         }
         let plan = known.blocked.iter().find(|plan| plan.blocked.segment == open.key.of(partition));
