@@ -60,6 +60,7 @@ mod timing;
 mod transactions;
 mod transactions_faults;
 mod truncation;
+mod unconfirmed_leader;
 mod unreachable;
 mod wall_clock;
 mod workloads;

@@ -19,6 +19,8 @@
 //! - After a leader has proposed a roll, another node may lead before this one knows. So nothing
 //!   extends the reads of that segment after the proposal; they end one lease later unless the
 //!   metadata shows who leads ([`PartitionLease::proposed`]).
+//! - A lease can outlast a failover. So a response that names the end of a log waits until the
+//!   controller or `w` replicas have answered a later message ([`NodeLease::is_confirmed`]).
 //! - The controller ([`Watch`]) fences a broker epoch that was silent for the TTL and a margin, or
 //!   whose process is gone. It also fences a node whose flush hangs (L15), if the disks of others
 //!   work and every partition keeps its quorum without it (`disks.rs`). A new controller waits a

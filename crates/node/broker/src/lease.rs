@@ -116,6 +116,17 @@ impl Lease {
     pub fn led_after(&self, partition: &PartitionLease, asked: UptimeMs) -> bool {
         self.node.lock().led_after(partition, asked)
     }
+
+    /// Whether followers or the controller have confirmed that no other broker led `partition`
+    /// before `asked`.
+    pub fn is_confirmed(&self, partition: &PartitionLease, asked: UptimeMs) -> bool {
+        self.node.lock().is_confirmed(partition, asked)
+    }
+
+    /// Whether the lease on `partition` is valid without the answers of followers.
+    pub fn holds_by_heartbeats(&self, partition: &PartitionLease, now: UptimeMs) -> bool {
+        self.node.lock().holds_by_heartbeats(partition, now)
+    }
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ impl Section for FailoverConfig {
                  node, in milliseconds",
                 "Raise it if nodes pause or are far apart. A killed process is noticed at once. \
                  Give all nodes the same value: while they differ, a node that is cut off can \
-                 serve reads with old data for as long as its own lease lasts.",
+                 answer fetches without the newest records for as long as its own lease lasts.",
                 millis(lease_ms, 1_000..=10_000),
             ),
             Setting::new(

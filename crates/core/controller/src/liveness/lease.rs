@@ -104,6 +104,28 @@ impl NodeLease {
         let sent = if partition.w == 1 { Some(UptimeMs(u64::MAX)) } else { partition.w_sent() };
         !self.fenced && partition.proposed.is_none() && sent > Some(asked)
     }
+
+    /// Whether no other node led `partition` before `asked`, so that what this node knows from then
+    /// on is not stale (M6). A lease does not show that: a seal does not wait for the lease that
+    /// followers have extended, nor for that of a node whose port is closed.
+    ///
+    /// Besides a quorum of replicas, the response to a later heartbeat proves it, because the
+    /// controller answers no heartbeat of a node that it has begun to fence.
+    #[must_use]
+    pub fn is_confirmed(&self, partition: &PartitionLease, asked: UptimeMs) -> bool {
+        if planted::is("deposed-leader-answers") {
+            return true;
+        }
+        let by_controller = !self.fenced && !partition.hands_over && self.sent > Some(asked);
+        by_controller || self.led_after(partition, asked)
+    }
+
+    /// Whether heartbeats alone give the lease on `partition`. Neither a fence for silence nor a
+    /// hand-over has then given it to another node.
+    #[must_use]
+    pub fn holds_by_heartbeats(&self, partition: &PartitionLease, now: UptimeMs) -> bool {
+        !partition.hands_over && now < self.all_append_until()
+    }
 }
 
 /// The lease of one open segment, extended by acknowledgements of appends and limited by its own
@@ -117,6 +139,8 @@ pub struct PartitionLease {
     others: BTreeMap<NodeId, Option<UptimeMs>>,
     /// When the roll of this segment was first proposed.
     proposed: Option<UptimeMs>,
+    /// Whether a proposal of that roll has named another leader.
+    hands_over: bool,
 }
 
 impl PartitionLease {
@@ -129,7 +153,7 @@ impl PartitionLease {
         let others: BTreeMap<_, _> = others.into_iter().map(|node| (node, None)).collect();
         let n = others.len() + 1;
         assert!((1..=n).contains(&w), "w={w} with {n} replicas");
-        Self { w, others, proposed: None }
+        Self { w, others, proposed: None, hands_over: false }
     }
 
     /// The leader proposes the segment's roll. From now on another node may be the leader, and this
@@ -140,6 +164,12 @@ impl PartitionLease {
         if !planted::is("lease-after-proposal") {
             self.proposed.get_or_insert(now);
         }
+    }
+
+    /// The leader proposes a roll that names another leader. That one may acknowledge records at
+    /// once, while the controller still answers the heartbeats of this node.
+    pub const fn hand_over(&mut self) {
+        self.hands_over = true;
     }
 
     /// `node` accepted an append, perhaps an empty one, that was sent at `sent`: it had not fenced
@@ -284,6 +314,41 @@ mod tests {
                 node.mark_fenced();
             }
             assert_eq!(node.led_after(&partition, UptimeMs(100)), *confirmed, "{case:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_response_to_a_later_message_confirms_a_read() {
+        // The read arrives at 100. Is it confirmed, and do heartbeats alone give the lease?
+        let cases = [
+            ("beat 90", false, true),
+            ("beat 100", false, true),
+            ("beat 101", true, true),
+            ("follower 90", false, false),
+            ("follower 101", true, false),
+            ("beat 101, roll", true, true),
+            ("follower 101, roll", false, false),
+            ("beat 101, follower 101, roll, hand-over", false, false),
+            ("beat 101, follower 101, fence", false, false),
+        ];
+        for (script, is_confirmed, holds_by_heartbeats) in cases {
+            let mut node = NodeLease::new(LeaseTimes::default());
+            let mut partition = PartitionLease::open(2, [NodeId(2), NodeId(3)]);
+            for event in script.split(", ") {
+                let (what, sent) = event.split_once(' ').unwrap_or((event, "95"));
+                let sent = UptimeMs(sent.parse().unwrap());
+                match what {
+                    "beat" => node.heartbeat_answered(1, sent),
+                    "follower" => partition.append_answered(NodeId(2), sent),
+                    "roll" => partition.proposed(sent),
+                    "hand-over" => partition.hand_over(),
+                    "fence" => node.mark_fenced(),
+                    _ => panic!("{event}?"),
+                }
+            }
+            assert_eq!(node.is_confirmed(&partition, UptimeMs(100)), is_confirmed, "{script}");
+            let holds = node.holds_by_heartbeats(&partition, UptimeMs(110));
+            assert_eq!(holds, holds_by_heartbeats, "{script}");
         }
     }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use futures::{StreamExt as _, future::BoxFuture, stream};
+use walrus_replication::UptimeMs;
 use walrus_types::{Offset, PartitionIndex, TopicPartition};
 
 use super::{Attempt, Partition, load, roll, unavailable::Unavailable};
@@ -71,8 +72,8 @@ impl Broker {
         core.leader.set_limits(self.leader_limits(&topic.config), self.clock.uptime());
     }
 
-    /// Like [`Broker::partition`], but fails without a lease: the high watermark is then up to
-    /// date.
+    /// Like [`Broker::partition`], but fails without a lease. A lease can outlast a failover, so a
+    /// response that names the end of the log needs [`Broker::confirmed`].
     pub async fn leased(
         self: &Arc<Self>,
         topic: &TopicView,
@@ -80,6 +81,19 @@ impl Broker {
     ) -> Result<Arc<Partition>, Unavailable> {
         let partition = self.partition(topic, index).await?;
         partition.check_lease()?;
+        Ok(partition)
+    }
+
+    /// Like [`Broker::partition`], for a request that arrived at `asked`: the high watermark then
+    /// covers every record that any broker had acknowledged by that time.
+    pub async fn confirmed(
+        self: &Arc<Self>,
+        topic: &TopicView,
+        index: i32,
+        asked: UptimeMs,
+    ) -> Result<Arc<Partition>, Unavailable> {
+        let partition = self.partition(topic, index).await?;
+        partition.confirm_read(asked).await?;
         Ok(partition)
     }
 

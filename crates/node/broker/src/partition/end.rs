@@ -182,6 +182,9 @@ impl Partition {
         core.open = segment;
         core.followers = Followers::open(self.id(), self.me(), &record, carry.end, &self.context);
         core.lease = followers::lease(self.me(), &record);
+        // Reads that waited for the outcome of the roll can be confirmed now.
+        core.probed_at = None;
+        core.until_answered.wake();
         if core.leader.commits_below_min_insync() {
             // These batches will be committed with fewer replicas than min.insync.replicas (M12).
             core.committed.fail(&AppendFailure::TooFewCopiesAfterAppend);

@@ -135,6 +135,9 @@ impl Order {
                     Some(wanted) => wanted,
                     None => broker.place_next(partition.id(), Occasion::Planned(reason))?,
                 };
+                if next.leader.node != broker.identity.node {
+                    partition.note_hand_over();
+                }
                 let at = broker.clock.now();
                 Ok(Roll {
                     partition: partition.id(),

@@ -8,6 +8,7 @@ use walrus_broker::{
     partition::{EpochDeadline, read::FetchFailure, served::Served},
 };
 use walrus_metadata::Chain;
+use walrus_replication::UptimeMs;
 use walrus_types::{Epoch, Offset};
 use walrus_wire::kafka_protocol::messages::{
     OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse,
@@ -29,13 +30,14 @@ pub(crate) async fn begin(
     library: Library,
 ) -> Reply {
     let mut topics = Vec::with_capacity(request.topics.len());
+    let arrived = frontend.broker.clock.uptime();
     let patience = EpochDeadline::new();
     for topic in request.topics {
         let view = frontend.topic_for(&head.access, &topic.topic);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for asked in &topic.partitions {
             let answer = EpochEndOffset::default().with_partition(asked.partition);
-            let end = answer_one(frontend, view.as_ref(), asked, patience, library).await;
+            let end = answer_one(frontend, view.as_ref(), asked, arrived, patience, library).await;
             partitions.push(match end {
                 Ok((epoch, end)) => answer.with_leader_epoch(epoch).with_end_offset(end),
                 Err(refusal) => answer.with_error_code(refusal.code.code()),
@@ -51,12 +53,13 @@ async fn answer_one(
     frontend: &Arc<Frontend>,
     topic: Result<&TopicView, &Refusal>,
     asked: &OffsetForLeaderPartition,
+    arrived: UptimeMs,
     patience: EpochDeadline,
     library: Library,
 ) -> Result<(i32, i64), Refusal> {
     let topic = topic.map_err(Refusal::clone)?;
-    let partition =
-        frontend.broker.leased(topic, asked.partition).await.map_err(|why| Refusal::from(&why))?;
+    let partition = frontend.broker.confirmed(topic, asked.partition, arrived).await;
+    let partition = partition.map_err(|why| Refusal::from(&why))?;
     let led = Served::Leader(Arc::clone(&partition));
     let known =
         led.check_epoch(&frontend.broker, asked.current_leader_epoch, Chain::judge, patience).await;

@@ -124,7 +124,7 @@ impl PendingAnswer {
         let answer = answer.map_err(|_gone| Unready::NotHere(Unavailable::NotLeader))?;
         match &answer {
             Answer::Join(_) | Answer::Sync(_) | Answer::Heartbeat(_) | Answer::Streams(_) => {
-                self.shard.partition.check_lease().map_err(Unready::NotHere)?;
+                self.shard.confirm_poll().await?;
             }
             // These are committed in the log, so they are valid even with another leader.
             Answer::Commit(_)
@@ -241,8 +241,20 @@ impl Shard {
                 ask(core.coordinator.as_mut().expect("it was looked at"), at, out)
             })
             .await?;
-        self.partition.check_lease().map_err(Unready::NotHere)?;
+        self.confirm_poll().await?;
         Ok(answer)
+    }
+
+    async fn confirm_poll(&self) -> Result<(), Unready> {
+        self.partition.confirm_poll(self.clock.uptime()).await.map_err(Unready::NotHere)
+    }
+
+    /// Waits until it is certain that no other coordinator has committed offsets before this call.
+    ///
+    /// # Errors
+    /// [`Unready::NotHere`].
+    pub async fn confirm_read(&self) -> Result<(), Unready> {
+        self.partition.confirm_read(self.clock.uptime()).await.map_err(Unready::NotHere)
     }
 
     /// Waits until a quorum of replicas has confirmed that this node is still the coordinator.

@@ -59,6 +59,7 @@ pub(super) async fn read(
     topic: &str,
 ) -> Result<BTreeMap<i32, Offset>, CursorError> {
     let shard = frontend.groups.shard(&frontend.broker, group).await?;
+    shard.confirm_read().await?;
     let places = shard.ask_now(|coordinator, _, _| {
         let all = coordinator.offsets(group).filter(|(of, _, _)| *of == topic);
         all.map(|(_, partition, kept)| (partition, Offset(kept.offset))).collect()

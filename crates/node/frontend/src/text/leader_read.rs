@@ -37,6 +37,8 @@ pub(super) async fn read(
     };
     let led = broker.leased(&view, partition).await;
     let led = led.map_err(|why| RequestError::NotHere(why.to_string()))?;
+    let confirmed = led.confirm_poll(broker.clock.uptime()).await;
+    confirmed.map_err(|why| RequestError::NotHere(why.to_string()))?;
     let bytes_max = usize::try_from(bytes_max).unwrap_or(limits::BATCH_BYTES_MAX);
     let whose: HeldFor = Arc::new("a GET of the text protocol");
     let stable = led.marks().last_stable;

@@ -20,6 +20,7 @@ use walrus_broker::{
 };
 use walrus_metadata::Chain;
 use walrus_quotas::Kind;
+use walrus_replication::UptimeMs;
 use walrus_storage::segment::{Chunk, HeldFor};
 use walrus_types::{Epoch, NodeId, Offset, TopicPartition, batch};
 use walrus_wire::{
@@ -74,6 +75,8 @@ pub(super) struct Gathering {
     deadline: Instant,
     bucket_deadline: Instant,
     patience: EpochDeadline,
+    /// When the request arrived, until the first pass has confirmed its leaders.
+    unconfirmed_since: Option<UptimeMs>,
 }
 
 /// The result of one partition in a pass.
@@ -128,6 +131,7 @@ impl Gathering {
         let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(ANSWER_BYTES_MAX);
         let bytes_max = bytes_max.min(head.throttle.fetch_bytes_max());
         Self {
+            unconfirmed_since: Some(frontend.broker.clock.uptime()),
             frontend,
             local,
             whose: Arc::<Connection>::clone(&connection),
@@ -163,6 +167,7 @@ impl Gathering {
             }
         }
         let mut pass = self.pass(&wanted).await;
+        self.unconfirmed_since = None;
         let mut reading = began.elapsed();
         while !self.is_enough(&pass) && Instant::now() < self.deadline {
             let news = Arc::new(Notify::new());
@@ -317,7 +322,10 @@ impl Gathering {
         wanted: PartitionRequest,
     ) -> Result<(), FetchFailure> {
         if let Served::Leader(partition) = partition {
-            partition.check_lease()?;
+            match self.unconfirmed_since {
+                Some(at) => partition.confirm_fetch(wanted.from, at).await?,
+                None => partition.check_lease()?,
+            }
         }
         let judge = if self.rack.is_empty() { Chain::judge } else { Chain::judge_with_rack };
         partition

@@ -179,9 +179,8 @@ async fn find(
         wanted.iter().map(topic).collect()
     });
     let found = found.await.map_err(|why| Refusal::from(&why))?;
-    if surely {
-        shard.confirm().await.map_err(|why| Refusal::from(&why))?;
-    }
+    let confirmed = if surely { shard.confirm().await } else { shard.confirm_read().await };
+    confirmed.map_err(|why| Refusal::from(&why))?;
     Ok(found)
 }
 

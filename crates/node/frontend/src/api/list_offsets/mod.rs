@@ -18,6 +18,7 @@ use walrus_broker::{
     },
 };
 use walrus_metadata::Chain;
+use walrus_replication::UptimeMs;
 use walrus_types::{Offset, TimestampMs, TopicPartition};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
@@ -66,6 +67,7 @@ enum OffsetQuery {
 /// Looks up all partitions. Later requests of the connection are processed meanwhile.
 pub(crate) fn begin(frontend: &Arc<Frontend>, head: Head, request: ListOffsetsRequest) -> Reply {
     let frontend = Arc::clone(frontend);
+    let arrived = frontend.broker.clock.uptime();
     Reply::later(async move {
         let mut topics = Vec::with_capacity(request.topics.len());
         let mut seen = BTreeSet::new();
@@ -84,6 +86,7 @@ pub(crate) fn begin(frontend: &Arc<Frontend>, head: Head, request: ListOffsetsRe
                         &frontend,
                         head.version,
                         request.isolation_level,
+                        arrived,
                         patience,
                         view.as_ref(),
                         asked,
@@ -110,7 +113,8 @@ pub(crate) async fn offset_of(
 ) -> Result<Option<Offset>, Refusal> {
     let asked =
         ListOffsetsPartition::default().with_partition_index(index).with_timestamp(timestamp);
-    Ok(look_up(frontend, 1, isolation, EpochDeadline::new(), Ok(topic), &asked)
+    let arrived = frontend.broker.clock.uptime();
+    Ok(look_up(frontend, 1, isolation, arrived, EpochDeadline::new(), Ok(topic), &asked)
         .await?
         .map(|(found, _)| found.offset))
 }
@@ -122,6 +126,7 @@ async fn look_up(
     frontend: &Arc<Frontend>,
     version: i16,
     isolation: i8,
+    arrived: UptimeMs,
     patience: EpochDeadline,
     topic: Result<&TopicView, &Refusal>,
     partition: &ListOffsetsPartition,
@@ -130,7 +135,7 @@ async fn look_up(
     let asked = asked(partition.timestamp, version)?;
     let led = frontend
         .broker
-        .leased(topic, partition.partition_index)
+        .confirmed(topic, partition.partition_index, arrived)
         .await
         .map_err(|why| Refusal::from(&why))?;
     let known = partition.current_leader_epoch;

@@ -8,6 +8,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::Instant;
 use walrus_broker::{TopicView, partition::Partition};
 use walrus_metadata::{Command, Prune, PruneRefusal, Reply as Answer};
+use walrus_replication::UptimeMs;
 use walrus_types::{Offset, limits::CHANGES_PER_COMMAND_MAX};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
@@ -53,12 +54,13 @@ pub(crate) async fn begin(
     let deadline = Instant::now() + patience.clamp(PATIENCE_MIN, PATIENCE_MAX);
     let mut names = Vec::with_capacity(request.topics.len());
     let mut parts = Vec::new();
+    let arrived = frontend.broker.clock.uptime();
     for (at, topic) in request.topics.into_iter().enumerate() {
         let view = frontend.topic_for(&head.access, &topic.name);
         names.push(topic.name);
         for asked in topic.partitions {
             let index = asked.partition_index;
-            let state = match find(frontend, view.as_ref(), index).await {
+            let state = match find(frontend, view.as_ref(), index, arrived).await {
                 Ok(partition) => State::Asked(partition, Offset(asked.offset)),
                 Err(refusal) => State::Done(Err(refusal)),
             };
@@ -75,6 +77,7 @@ async fn find(
     frontend: &Arc<Frontend>,
     topic: Result<&TopicView, &Refusal>,
     index: i32,
+    arrived: UptimeMs,
 ) -> Result<Arc<Partition>, Refusal> {
     let topic = topic.map_err(Refusal::clone)?;
     // A coordinator loads its whole state from this log, and deletes old segments itself.
@@ -82,7 +85,7 @@ async fn find(
         let why = "the topic is internal: only brokers delete its records";
         return Err(Refusal::new(ResponseError::InvalidTopicException, why));
     }
-    frontend.broker.leased(topic, index).await.map_err(|why| Refusal::from(&why))
+    frontend.broker.confirmed(topic, index, arrived).await.map_err(|why| Refusal::from(&why))
 }
 
 /// Proposes the new log start of all partitions that are not done. Returns whether some need

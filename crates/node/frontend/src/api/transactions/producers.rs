@@ -7,7 +7,7 @@ use std::{
 };
 
 use walrus_broker::TopicView;
-use walrus_replication::ProducerTable;
+use walrus_replication::{ProducerTable, UptimeMs};
 use walrus_types::{TimestampMs, marker::Producer};
 use walrus_wire::kafka_protocol::messages::{
     DescribeProducersRequest, DescribeProducersResponse, ProducerId, TopicName,
@@ -26,12 +26,13 @@ pub(crate) async fn begin(
     for topic in request.topics {
         asked.entry(topic.name).or_default().extend(topic.partition_indexes);
     }
+    let arrived = frontend.broker.clock.uptime();
     let mut topics = Vec::with_capacity(asked.len());
     for (name, indexes) in asked {
         let view = frontend.topic_for(&head.access, &name);
         let mut partitions = Vec::with_capacity(indexes.len());
         for index in indexes {
-            partitions.push(shown(index, producers(frontend, view.as_ref(), index).await));
+            partitions.push(shown(index, producers(frontend, view.as_ref(), index, arrived).await));
         }
         topics.push(TopicResponse::default().with_name(name).with_partitions(partitions));
     }
@@ -42,10 +43,14 @@ async fn producers(
     frontend: &Arc<Frontend>,
     topic: Result<&TopicView, &Refusal>,
     index: i32,
+    arrived: UptimeMs,
 ) -> Result<Vec<ProducerState>, Refusal> {
     let topic = topic.map_err(Refusal::clone)?;
-    let partition =
-        frontend.broker.leased(topic, index).await.map_err(|why| Refusal::from(&why))?;
+    let partition = frontend
+        .broker
+        .confirmed(topic, index, arrived)
+        .await
+        .map_err(|why| Refusal::from(&why))?;
     Ok(partition.with_leader(|leader| states(leader.producers())))
 }
 
