@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use walrus_admin_api::{
-    acl,
+    ApiError, acl,
     definition::{QuotaEntity, TopicDefinition},
     edit::{Edit, Values},
 };
@@ -108,6 +108,13 @@ pub fn parse(typed: &str) -> Option<Task> {
             };
             Task::Write(NewRecord { topic, partition, key, value: value.into() })
         }
+        ["acl", verb, user, operations, ref resources @ ..] if !resources.is_empty() => {
+            match change_acls(verb, user, operations, resources)? {
+                Ok(edits) if edits.is_empty() => return None,
+                Ok(edits) => Task::Edit(edits),
+                Err(why) => Task::Invalid(why),
+            }
+        }
         _ => Task::Edit(edits(&words).filter(|all| !all.is_empty())?),
     })
 }
@@ -145,9 +152,7 @@ fn edits(words: &[&str]) -> Option<Vec<Edit>> {
         ["topic", "alter", topic, ref rest @ ..] => alter_topic(topic, pairs(rest)?),
         ["config", _, ..] => vec![config(pairs(&words[1..])?)],
         ["quota", _, ..] => vec![quota(pairs(&words[1..])?)],
-        ["acl", verb, user, operations, ref resources @ ..] => {
-            change_acls(verb, user, operations, resources)?
-        }
+
         _ => return None,
     })
 }
@@ -195,20 +200,25 @@ fn quota(mut values: Values) -> Edit {
     Edit::Quotas { entity, values }
 }
 
-fn change_acls(verb: &str, user: &str, operations: &str, resources: &[&str]) -> Option<Vec<Edit>> {
+/// `None` if there is no such verb.
+fn change_acls(
+    verb: &str,
+    user: &str,
+    operations: &str,
+    resources: &[&str],
+) -> Option<Result<Vec<Edit>, ApiError>> {
     let permission = match verb {
         "allow" | "remove" => "allow",
         "deny" | "remove-deny" => "deny",
         _ => return None,
     };
-    let mut edits = Vec::new();
-    for rule in acl::rules(permission, user, operations, resources, "*").ok()? {
+    let edit = |rule| {
         if verb.starts_with("remove") {
-            edits.push(Edit::RemoveAcl { rule });
-        } else {
-            acl::check_matches(&rule).ok()?;
-            edits.push(Edit::AddAcl { rule });
+            return Ok(Edit::RemoveAcl { rule });
         }
-    }
-    Some(edits)
+        acl::check_matches(&rule)?;
+        Ok(Edit::AddAcl { rule })
+    };
+    let rules = acl::rules(permission, user, operations, resources, "*");
+    Some(rules.and_then(|rules| rules.into_iter().map(edit).collect()))
 }

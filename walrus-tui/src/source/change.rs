@@ -29,6 +29,8 @@ pub enum Task {
     Write(NewRecord),
     /// An entry of the journal, or the last change.
     Undo(Option<u64>),
+    /// A complete command that cannot be carried out. Its plan is this error.
+    Invalid(ApiError),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! `walrusctl user`, `acl` and `token`.
 
-use std::{fs::File, io, path::Path};
+use std::{collections::BTreeSet, fs::File, io, path::Path};
 
 use walrus_admin_api::{
     acl::{self, principal},
@@ -9,6 +9,7 @@ use walrus_admin_api::{
     finding::count,
     plan::Danger,
     preview::Preview,
+    printable,
     security::{
         DeleteRequest, RevocationList, RevocationRequest, Rule, RuleDecision, RuleList,
         RuleQuestion, RuleRequest, RulesChanged, Token, TokenList, TokenRequest, User, UserList,
@@ -256,10 +257,11 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
         cli::Acl::List { user } => {
             let mut all: RuleList = client.get("/v1/rules").await?;
             if let Some(user) = user {
-                let principal = principal(&user);
+                let principal = principal(&user).map_err(Failure::usage)?;
                 all.items.retain(|rule| rule.principal == principal);
             }
             console.show(&all, |all| listed(&all.items))?;
+            warn_of_doubts(console, &all.items);
             match all.mode.as_str() {
                 "off" => console.note(
                     "this node applies no rules: start it with --login, or with security.rules",
@@ -272,7 +274,7 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
         cli::Acl::Test { user, operation, resource: given, host } => {
             let (resource, name, _pattern) = acl::resource(&given).map_err(Failure::usage)?;
             let next = format!("walrusctl acl allow {user} {operation} {given}");
-            let principal = principal(&user);
+            let principal = principal(&user).map_err(Failure::usage)?;
             let host = host.map(|host| host.to_string());
             let question = RuleQuestion { principal, operation, resource, name, host };
             let told: RuleDecision = client.send("/v1/rules/test", &question).await?;
@@ -291,6 +293,14 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
             };
             Err(if console.is_json() { denied } else { denied.already_shown() })
         }
+    }
+}
+
+/// A rule for a user whose name looks like a group would look like protection.
+fn warn_of_doubts(console: &Console, rules: &[Rule]) {
+    let doubts = rules.iter().filter_map(|rule| acl::doubt_about(&rule.principal));
+    for doubt in doubts.collect::<BTreeSet<_>>() {
+        console.note(format_args!("warning: {}", printable(&doubt)));
     }
 }
 
@@ -318,6 +328,7 @@ async fn change(
     consent: &Consent,
 ) -> Result<(), Failure> {
     add.iter().try_for_each(acl::check_matches).map_err(Failure::usage)?;
+    warn_of_doubts(console, &add);
     let added = add.iter().cloned().map(|rule| Edit::AddAcl { rule });
     let removed = remove.iter().cloned().map(|rule| Edit::RemoveAcl { rule });
     let edits: Vec<Edit> = added.chain(removed).collect();

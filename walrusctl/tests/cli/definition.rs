@@ -147,6 +147,28 @@ fn a_literal_star_is_pointed_out_listed_apart_from_a_prefix_and_can_be_removed()
 }
 
 #[test]
+fn a_denial_for_a_user_group_is_rejected_and_a_stored_one_is_reported_until_removed() -> Result<()>
+{
+    let world = World::new()?;
+    let node = &world.node;
+    let why = "no principals of type Group";
+    expect(node, "acl deny Group:sales read topic:pay", 2, why)?;
+    let file = "acls: [{permission: deny, principal: 'group:sales', operation: read, \
+                resource: topic, name: pay}]";
+    let applied = say(node, "apply -f - --yes", file)?;
+    ensure!(applied.status != 0 && applied.err.contains(why), "{applied:?}");
+    ensure!(!done(node, "acl list")?.contains("sales"));
+
+    let doubt = "User:Group:sales is one user";
+    expect(node, "acl deny User:Group:sales read topic:pay", 0, doubt)?;
+    expect(node, "acl list", 0, doubt)?;
+    expect(node, "cluster health", 0, doubt)?;
+    expect(node, "acl remove --deny User:Group:sales read topic:pay", 0, "1 rule removed")?;
+    ensure!(!done(node, "cluster health")?.contains(doubt));
+    Ok(())
+}
+
+#[test]
 fn no_command_takes_a_retention_that_may_be_months() -> Result<()> {
     let world = World::new()?;
     let node = &world.node;

@@ -4,9 +4,50 @@ use walrus_types::AclName;
 
 use crate::{ApiError, Code, security::Rule};
 
-/// A name without a type is a user.
-pub fn principal(user: &str) -> String {
-    if user.starts_with("User:") { user.to_owned() } else { format!("User:{user}") }
+/// Types of principals that other brokers have. Walrus has only users.
+const FOREIGN_TYPES: [&str; 3] = ["Group", "Role", "RedpandaRole"];
+
+/// The foreign type with which a name begins, in any letter case.
+fn foreign_type(name: &str) -> Option<&'static str> {
+    let (kind, _) = name.split_once(':')?;
+    FOREIGN_TYPES.into_iter().find(|foreign| foreign.eq_ignore_ascii_case(kind.trim()))
+}
+
+/// The principal that an operator means, in a command, a file or the console. A name without a type
+/// is a user, also if it has a colon, and so is everything after `User:`.
+///
+/// # Errors
+/// It has a type that Walrus lacks. As the name of a user it would match nobody, and a denial would
+/// deny nothing.
+pub fn principal(given: &str) -> Result<String, ApiError> {
+    if given.starts_with("User:") {
+        return Ok(given.to_owned());
+    }
+    if let Some(kind) = foreign_type(given) {
+        let what = format!("{given:?} is not a user, and Walrus has no principals of type {kind}");
+        return Err(ApiError::new(Code::BadRequest, what).hint(format!(
+            "name each user in a rule of its own; for a user who has this very name, or to remove \
+             a rule of an earlier version, write User:{given}"
+        )));
+    }
+    // Kafka compares the type exactly, so `user:alice` is nobody there either.
+    if let Some((kind, name)) = given.split_once(':')
+        && kind.trim().eq_ignore_ascii_case("User")
+    {
+        let what = format!("the type in {given:?} is not spelled User");
+        return Err(ApiError::new(Code::BadRequest, what).hint(format!(
+            "write User:{name}; for a user who has this very name, write User:{given}"
+        )));
+    }
+    Ok(format!("User:{given}"))
+}
+
+/// Why a stored principal probably matches nobody. Versions before 0.5.0 stored `Group:sales` as
+/// `User:Group:sales`. Such a rule stays valid, because a user can have that name.
+pub fn doubt_about(stored: &str) -> Option<String> {
+    let name = stored.strip_prefix("User:")?;
+    let kind = foreign_type(name)?;
+    Some(format!("{stored} is one user with the name {name:?}, and not a principal of type {kind}"))
 }
 
 /// Type, name and pattern of `topic:orders*`.
@@ -33,7 +74,7 @@ pub fn resource(given: &str) -> Result<(String, String, &'static str), ApiError>
 /// A rule for each operation and resource.
 ///
 /// # Errors
-/// As [`resource`].
+/// As [`principal`] and [`resource`].
 pub fn rules(
     permission: &str,
     user: &str,
@@ -41,6 +82,7 @@ pub fn rules(
     resources: &[impl AsRef<str>],
     host: &str,
 ) -> Result<Vec<Rule>, ApiError> {
+    let principal = principal(user)?;
     let mut rules = Vec::new();
     for given in resources {
         let (resource, name, pattern) = resource(given.as_ref())?;
@@ -50,7 +92,7 @@ pub fn rules(
             }
             rules.push(Rule {
                 permission: permission.into(),
-                principal: principal(user),
+                principal: principal.clone(),
                 operation: operation.into(),
                 resource: resource.clone(),
                 name: name.clone(),
@@ -96,6 +138,32 @@ pub fn check_matches(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_principal_of_a_foreign_type_is_rejected_and_other_names_are_users() {
+        for (given, expected) in [
+            ("alice", Some("User:alice")),
+            ("User:alice", Some("User:alice")),
+            ("urn:app:billing", Some("User:urn:app:billing")),
+            ("Groups:a", Some("User:Groups:a")),
+            ("Group", Some("User:Group")),
+            ("User:Group:sales", Some("User:Group:sales")),
+            ("Group:sales", None),
+            ("group:sales", None),
+            (" GROUP :sales", None),
+            ("Role:admin", None),
+            ("RedpandaRole:admin", None),
+            ("user:alice", None),
+        ] {
+            assert_eq!(principal(given).ok().as_deref(), expected, "{given}");
+        }
+    }
+
+    #[test]
+    fn only_a_stored_user_that_looks_like_a_foreign_principal_is_doubted() {
+        assert!(doubt_about("User:group:sales").is_some());
+        assert_eq!(doubt_about("User:urn:app:billing"), None);
+    }
 
     #[test]
     fn a_resource_is_read_as_people_type_it() {

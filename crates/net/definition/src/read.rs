@@ -283,9 +283,11 @@ fn acls_of(tree: &mut TreeReader<'_>, node: &Node) -> Option<Vec<Rule>> {
     if let Some(missing) = required.iter().position(Option::is_none) {
         tree.reject(node, format!("an ACL with `{}`", keys[missing]));
     }
+    let user = acl::principal(&tree.text(principal)?)
+        .map_err(|why| format!("{why}; {}", why.advice().unwrap_or_default()));
     let given = Rule {
         permission: tree.word::<Permission>(permission)?,
-        principal: acl::principal(&tree.text(principal)?),
+        principal: tree.checked(principal?, "a user", user)?,
         operation: String::new(),
         resource: tree.word::<ResourceType>(resource)?,
         name: tree.text(name)?,

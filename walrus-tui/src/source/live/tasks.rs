@@ -78,6 +78,7 @@ pub(super) async fn propose(client: &Client, task: Task) -> Result<Proposal, Api
         Task::Undo(entry) => propose_undo(client, entry).await,
         Task::Abort(id) => propose_abort(client, id).await,
         Task::Write(record) => propose_write(client, record).await,
+        Task::Invalid(why) => Err(why),
     }
 }
 

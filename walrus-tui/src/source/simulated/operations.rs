@@ -64,6 +64,7 @@ impl Simulated {
             ChangeRequest::Propose(task @ Task::Edit(edits)) => {
                 ChangeResponse::Proposed(task.clone(), self.propose(edits).map(Box::new))
             }
+            ChangeRequest::Propose(Task::Invalid(why)) => act.failed(why.clone()),
             ChangeRequest::Do(Work::Edit(edits, _)) => ChangeResponse::Done(self.carry_out(edits)),
             ChangeRequest::Propose(_) | ChangeRequest::Do(_) => act.failed(ApiError::new(
                 Code::Refused,

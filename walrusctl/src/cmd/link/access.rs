@@ -60,6 +60,8 @@ pub(super) async fn run(
 /// the source manage this cluster.
 fn may_copy(rule: &Rule, cluster_rights: &[String]) -> bool {
     let is_cluster_permission = rule.resource == "cluster" && rule.permission == "allow";
-    let is_requested = cluster_rights.iter().any(|given| acl::principal(given) == rule.principal);
+    let is_requested = cluster_rights
+        .iter()
+        .any(|given| acl::principal(given).is_ok_and(|user| user == rule.principal));
     !is_cluster_permission || is_requested
 }

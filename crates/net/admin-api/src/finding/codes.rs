@@ -349,6 +349,11 @@ codes! {
             means "clients [keep getting an error](kafka-errors.md#the-ledger-of-rejections). \
                 The message names the clients, the error, and the change behind it",
             remedy "follow the next step; `walrusctl client rejections` lists all errors";
+        AclForForeignPrincipal = "acl_for_foreign_principal", "warning",
+            means "an ACL names a user such as `User:Group:sales`. It does not apply to the \
+                members of that group, so a denial denies nobody",
+            remedy "[add a rule for each user](security.md#authorization-with-acls), and remove \
+                this one";
         AddressUnused = "address_unused", "note",
             means "the nodes cannot reach an advertised address. Clients have received it, but \
                 none has used it",

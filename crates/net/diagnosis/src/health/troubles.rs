@@ -7,6 +7,7 @@ use std::{
 };
 
 use walrus_admin_api::{
+    acl,
     finding::{Finding, FindingCode, Object, ObjectKind, Severity, lasting, note, warning},
     in_shell,
     topic::listed,
@@ -98,6 +99,18 @@ pub fn disk_filling(node: NodeId, full_in_ms: u64) -> Option<Finding> {
         "shorten a retention; walrusctl topic list shows the sizes",
         "the oldest records of that topic",
     ))
+}
+
+/// The first of these principals of ACLs that was probably meant as a group or a role.
+pub fn foreign_principal<'a>(principals: impl IntoIterator<Item = &'a str>) -> Option<Finding> {
+    let doubted = |principal| Some((principal, acl::doubt_about(principal)?));
+    let (principal, doubt) = principals.into_iter().find_map(doubted)?;
+    let what = format!("an ACL probably applies to nobody: {doubt}");
+    let next = format!(
+        "add a rule for each user, and remove those that walrusctl acl list {} shows",
+        in_shell(principal)
+    );
+    Some(warning(FindingCode::AclForForeignPrincipal, principal, what).next(next))
 }
 
 pub fn no_history(node: NodeId, why: &str) -> Finding {

@@ -424,6 +424,9 @@ impl Draft {
         if adds && let Err(why) = acl::check_matches(&access::shown_rule(&rule)) {
             self.plan.effects.push(format!("ACL {rule}: {}", why.message));
         }
+        if adds && let Some(doubt) = acl::doubt_about(&rule.principal) {
+            self.plan.effects.push(format!("ACL {rule}: {doubt}"));
+        }
         let line = format!("{} ACL: {rule}", if adds { "add" } else { "remove" });
         let change = if adds { Change::AddRule(rule) } else { Change::RemoveRule(rule) };
         self.propose(Command::ChangeSecurity(vec![change]))?;

@@ -42,6 +42,17 @@ pub(crate) fn settings_differ(setting: &Disagreement) -> Finding {
     }
 }
 
+/// The finding for an ACL whose user looks like a group, unless there is a user of that name.
+fn foreign_principal(operator: &Operator) -> Option<Finding> {
+    let metadata = operator.broker.metadata();
+    let security = metadata.security();
+    let is_unknown = |principal: &&str| {
+        principal.strip_prefix("User:").is_some_and(|name| security.users().get(name).is_none())
+    };
+    let principals = security.rules().iter().map(|rule| rule.principal.as_str());
+    troubles::foreign_principal(principals.filter(is_unknown))
+}
+
 pub fn of(operator: &Operator, state: &State) -> SelfStatus {
     let broker = &operator.broker;
     let me = &operator.broker.identity;
@@ -62,6 +73,7 @@ pub fn of(operator: &Operator, state: &State) -> SelfStatus {
         );
     }
     found.extend(broker.settings().disagreements.iter().map(settings_differ));
+    found.extend(foreign_principal(operator));
     let hangs = Some(broker.flush_age()).filter(|age| *age >= FLUSH_HANGS);
     let listed_peers = broker.config.cluster.peers.len();
     SelfStatus {
