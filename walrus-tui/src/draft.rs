@@ -60,7 +60,7 @@ impl Editable {
     /// Parses the words after `edit`.
     #[must_use]
     pub fn parse(words: &str) -> Option<Self> {
-        let mut words = shlex::split(words)?.into_iter();
+        let mut words = crate::words::split(words)?.into_iter();
         let kind = words.next()?;
         let editable = match (kind.as_str(), words.next()) {
             ("topic", Some(name)) => Self::Topic(name),

@@ -22,3 +22,4 @@ pub mod ui;
 pub mod view;
 pub mod web;
 pub mod window;
+mod words;

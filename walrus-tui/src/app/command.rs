@@ -66,7 +66,7 @@ pub fn goal(model: &Model, contexts: &[String], typed: &str) -> Option<Goal> {
         return open(Place::Impact(node.trim().parse().ok()?));
     }
     if let Some(file) = typed.strip_prefix("bundle ") {
-        return Some(Goal::Bundle(shlex::split(file)?.join(" ").into()));
+        return Some(Goal::Bundle(crate::words::value(file.trim_start())?.into()));
     }
     if let Some(wish) = wish(model, typed).or_else(|| task::parse(typed).map(MenuItem::Task)) {
         return Some(Goal::Do(wish));

@@ -1,5 +1,5 @@
-//! Parses the commands that change topics, settings, quotas, ACLs, groups and transactions. Words
-//! are quoted as in a shell. The cluster checks names and values when it makes the plan.
+//! Parses the commands that change topics, settings, quotas, ACLs, groups and transactions. `words.rs`
+//! has the rules for quotes. The cluster checks names and values when it makes the plan.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,10 @@ use walrus_admin_api::{
     edit::{Edit, Values},
 };
 
-use crate::source::change::{NewRecord, Task};
+use crate::{
+    source::change::{NewRecord, Task},
+    words,
+};
 
 /// The form of a command.
 #[derive(Debug, Clone, Copy)]
@@ -54,7 +57,7 @@ pub const FORMS: &[Form] = &[
         "reset the offsets of a group",
     ),
     of("txn abort ", "TRANSACTIONAL-ID", "abort a transaction"),
-    of("produce ", "TOPIC[/PARTITION] [key=KEY] 'VALUE'", "write a record"),
+    of("produce ", "TOPIC[/PARTITION] [key=KEY] VALUE", "write a record"),
     of(
         "edit ",
         "topic NAME, group NAME, subject NAME, settings, acls, quotas, users or links",
@@ -87,7 +90,10 @@ pub fn form(typed: &str) -> Option<&'static Form> {
 
 #[must_use]
 pub fn parse(typed: &str) -> Option<Task> {
-    let words = shlex::split(typed)?;
+    if let Some(rest) = typed.trim_start().strip_prefix("produce ") {
+        return record(rest).map(Task::Write);
+    }
+    let words = words::split(typed)?;
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     Some(match words[..] {
         ["group", "reset", group, to] => {
@@ -99,15 +105,6 @@ pub fn parse(typed: &str) -> Option<Task> {
         ["undo", "last"] => Task::Undo(None),
         ["undo", entry] => Task::Undo(Some(entry.parse().ok()?)),
         ["txn", "abort", id] => Task::Abort(id.into()),
-        ["produce", to, ref key @ .., value] => {
-            let (topic, partition) = place(to)?;
-            let key = match key {
-                [] => None,
-                [key] => Some(key.strip_prefix("key=")?.to_owned()),
-                _ => return None,
-            };
-            Task::Write(NewRecord { topic, partition, key, value: value.into() })
-        }
         ["acl", verb, user, operations, ref resources @ ..] if !resources.is_empty() => {
             match change_acls(verb, user, operations, resources)? {
                 Ok(edits) if edits.is_empty() => return None,
@@ -117,6 +114,24 @@ pub fn parse(typed: &str) -> Option<Task> {
         }
         _ => Task::Edit(edits(&words).filter(|all| !all.is_empty())?),
     })
+}
+
+/// Parses the text after `produce`. The value is the rest of the line, so JSON needs no quotes.
+fn record(typed: &str) -> Option<NewRecord> {
+    let (to, mut rest) = words::first(typed)?;
+    let (topic, partition) = place(&to)?;
+    let mut key = None;
+    if rest.starts_with("key=") {
+        let (word, after) = words::first(rest)?;
+        // A key with a space in its JSON would leave its second half in the value.
+        let is_cut = word.starts_with("key={") && !word.ends_with('}');
+        if is_cut || after.is_empty() {
+            return None;
+        }
+        key = word.strip_prefix("key=").map(str::to_owned);
+        rest = after;
+    }
+    Some(NewRecord { topic, partition, key, value: words::value(rest)? })
 }
 
 /// Parses `TOPIC` or `TOPIC/PARTITION`.
@@ -221,4 +236,43 @@ fn change_acls(
     };
     let rules = acl::rules(permission, user, operations, resources, "*");
     Some(rules.and_then(|rules| rules.into_iter().map(edit).collect()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_has_the_text_that_was_typed() {
+        for (typed, expected) in [
+            (r#"{"id":1,"name":"Ann"}"#, Some((None, r#"{"id":1,"name":"Ann"}"#))),
+            (r#"key=7 {"a":  "it's #1\n"}"#, Some((Some("7"), r#"{"a":  "it's #1\n"}"#))),
+            (r#"key={"id":"a"} [1, 2]"#, Some((Some(r#"{"id":"a"}"#), "[1, 2]"))),
+            ("key='a b' 'x y'", Some((Some("a b"), "x y"))),
+            (r#"'"Ann"'"#, Some((None, r#""Ann""#))),
+            (r#"key={"id": 1} x"#, None),
+            (r#""a" or "b""#, None),
+            ("key=7", None),
+            ("", None),
+        ] {
+            let expected = expected.map(|(key, value): (Option<&str>, &str)| {
+                let key = key.map(str::to_owned);
+                Task::Write(NewRecord {
+                    topic: "t".into(),
+                    partition: None,
+                    key,
+                    value: value.into(),
+                })
+            });
+            assert_eq!(parse(&format!("produce t {typed}")), expected, "{typed}");
+        }
+    }
+
+    #[test]
+    fn a_denial_for_a_user_group_is_rejected_with_its_reason() {
+        let Some(Task::Invalid(why)) = parse("acl deny Group:sales read topic:t") else { panic!() };
+        assert!(why.message.contains("no principals of type Group"), "{why}");
+        let removal = parse("acl remove-deny User:Group:sales read topic:t");
+        assert!(matches!(removal, Some(Task::Edit(_))), "{removal:?}");
+    }
 }

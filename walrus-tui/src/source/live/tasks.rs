@@ -157,7 +157,15 @@ async fn propose_write(client: &Client, record: NewRecord) -> Result<Proposal, A
         format!("printf '%s\\n' {} | walrusctl produce {}", in_shell(line), in_shell(&to))
     };
     let command = match key {
-        Some(key) => produce(&format!("{key}|{value}")) + " --key-separator '|'",
+        Some(key) => {
+            // The first separator ends the key, so the key must not contain it.
+            let mut separator = "|".to_owned();
+            while key.contains(&separator) {
+                separator.push('~');
+            }
+            let line = format!("{key}{separator}{value}");
+            format!("{} --key-separator {}", produce(&line), in_shell(&separator))
+        }
         None => produce(value),
     };
     let with_key = match key {
