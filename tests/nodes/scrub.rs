@@ -175,7 +175,7 @@ fn the_tools_show_a_killed_node_as_its_next_start_will() -> Result<()> {
     let records: u64 = ends
         .filter_map(|partition| partition["segments"].as_array()?.last()?["end"].as_u64())
         .sum();
-    expect(storage(&["inspect"])?, 0, &["orders/0", "feature level 4"])?;
+    expect(storage(&["inspect"])?, 0, &["orders/0", "feature level 5"])?;
     expect(storage(&["dump", "orders/0", "--records"])?, 0, &["offsets 0 to ", "\n  0\t"])?;
     expect(storage(&["dump", "metadata"])?, 0, &["CreateTopics"])?;
     expect(storage(&["dump", "wal"])?, 0, &[])?;

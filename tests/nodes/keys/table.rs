@@ -277,7 +277,7 @@ pub(super) fn of_tools() -> Vec<(Api, Ask)> {
             |_, _| {
                 let name = text("walrus.version");
                 let update = update_features_request::FeatureUpdateKey::default();
-                let update = update.with_feature(name).with_max_version_level(4);
+                let update = update.with_feature(name).with_max_version_level(5);
                 UpdateFeaturesRequest::default().with_feature_updates(vec![update])
             },
             |r| vec![r.error_code],

@@ -83,7 +83,7 @@ fn a_cluster_is_upgraded_node_by_node_goes_back_and_is_finished_without_a_lost_r
         }
     }
     let before = world.features(1)?;
-    ensure!(before["finalized"] == 1 && before["newest"] == 4, "{before}");
+    ensure!(before["finalized"] == 1 && before["newest"] == 5, "{before}");
     ensure!(before["missing"] == Value::Array(vec![]), "{before}");
 
     // A node that goes back would ignore it.
@@ -101,7 +101,7 @@ fn a_cluster_is_upgraded_node_by_node_goes_back_and_is_finished_without_a_lost_r
     ensure!(finished.status == 200, "{finished:?}");
     for id in world.cluster.ids() {
         until("the new level at every node", || {
-            world.features(id).is_ok_and(|found| found["finalized"] == 4)
+            world.features(id).is_ok_and(|found| found["finalized"] == 5)
         })?;
     }
     world.cluster.ctl(&setting)?;
@@ -122,9 +122,9 @@ fn released_nodes_are_refused(world: &mut World, folder: &Path) -> Result<()> {
     let logged = node.log().len();
     node.becomes(Some(world.released.clone()));
     node.spawn()?;
-    ensure!(!node.ended()?.success(), "the released version opened a folder of level 4");
+    ensure!(!node.ended()?.success(), "the released version opened a folder of level 5");
     let why = node.log().split_off(logged);
-    ensure!(why.contains("has format 4") && why.contains("\n  next: "), "{why}");
+    ensure!(why.contains("has format 5") && why.contains("\n  next: "), "{why}");
     node.becomes(None);
     node.restart()?;
 
@@ -133,9 +133,9 @@ fn released_nodes_are_refused(world: &mut World, folder: &Path) -> Result<()> {
     let addresses = Addresses::free(1)?.remove(0);
     let mut late = Node::new(4, &folder.join("n4"), addresses, settings);
     late.spawn()?;
-    ensure!(!late.ended()?.success(), "a released node joined a cluster of level 4");
+    ensure!(!late.ended()?.success(), "a released node joined a cluster of level 5");
     let why = late.log();
-    ensure!(why.contains("feature level 4") && why.contains("start n4 with"), "{why}");
+    ensure!(why.contains("feature level 5") && why.contains("start n4 with"), "{why}");
     whole(&world.cluster, TOPIC, NODES)?;
     Ok(())
 }

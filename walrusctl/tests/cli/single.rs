@@ -79,9 +79,9 @@ impl World {
 fn a_new_cluster_uses_the_newest_feature_level_and_has_no_upgrade_to_finish() -> Result<()> {
     let world = World::with_topics(&[])?;
     let features = world.json(&["cluster", "features"], 0);
-    assert_eq!((&features["finalized"], &features["newest"]), (&4.into(), &4.into()));
+    assert_eq!((&features["finalized"], &features["newest"]), (&5.into(), &5.into()));
     let node = &features["nodes"][0];
-    assert_eq!((&node["version"], &node["level"]), (&env!("CARGO_PKG_VERSION").into(), &4.into()));
+    assert_eq!((&node["version"], &node["level"]), (&env!("CARGO_PKG_VERSION").into(), &5.into()));
     for args in [&["--dry-run"][..], &[]] {
         let ran = world.check(&[&["cluster", "upgrade", "finish"], args].concat(), 0);
         assert!(ran.out.contains("nothing to do"), "{ran:?}");

@@ -53,7 +53,7 @@ fn a_command_of_a_later_feature_level_is_refused_with_the_version_to_install() {
     let refused = Command::decode(&[3, later, 7]).unwrap_err();
     assert_eq!(refused, DecodeError::Level { needed });
     let words = refused.to_string();
-    assert!(words.contains("level 5 is needed") && words.contains("\n  next: "), "{words}");
+    assert!(words.contains("level 6 is needed") && words.contains("\n  next: "), "{words}");
     let mut state = world(1);
     apply(&mut state, &finalise(Some("2")));
     let mut bytes = state.encode();

@@ -108,7 +108,7 @@ fn a_folder_that_is_not_ours_is_refused_and_left_as_it_is() {
     };
     for (name, text, expected) in [
         ("identity.json", facts(1, 2), "belongs to n2, but this node is n1"),
-        ("identity.json", facts(5, 1), "has format 5"),
+        ("identity.json", facts(99, 1), "has format 99"),
         ("identity.json", facts(0, 1), "has format 0"),
         ("identity.json", facts(1, 1).replace("\"node_id\":1", "\"node_id\":3"), "checksum"),
         ("identity.json", "{".into(), "invalid JSON"),

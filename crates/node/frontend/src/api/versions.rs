@@ -228,7 +228,7 @@ mod tests {
     fn a_feature_is_supported_at_once_and_finalised_only_when_the_upgrade_brings_it() {
         let response = with_features(api_versions(0), 5, &Metadata::default());
         assert!(response.supported_features.contains(&supported("transaction.version", 0, 2)));
-        assert!(response.supported_features.contains(&supported(CONFIG, 1, 4)));
+        assert!(response.supported_features.contains(&supported(CONFIG, 1, 5)));
         let expected = [
             finalized("metadata.version", 30),
             finalized("kraft.version", 1),

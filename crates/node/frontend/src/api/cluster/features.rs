@@ -120,7 +120,7 @@ mod tests {
             (CONFIG, 1, 2, Err("cannot be lowered")),
             (CONFIG, 0, 1, Err("cannot be lowered")),
             (CONFIG, -1, 1, Err("cannot be lowered")),
-            (CONFIG, 5, 1, Err("up to 4")),
+            (CONFIG, 6, 1, Err("up to 5")),
             ("transaction.version", 2, 1, Ok(2)),
             ("transaction.version", 2, 3, Ok(3)),
             ("transaction.version", 1, 2, Err("only the level 2")),
