@@ -2,6 +2,7 @@
 //! cursor is there, and it can be written to.
 
 mod contents;
+mod level4;
 
 use std::{path::Path, time::UNIX_EPOCH};
 
@@ -19,7 +20,7 @@ use walrus_tests::{
     command, folder,
     lab::{self, Lab},
     load::Load,
-    released::{Release, V0_1, V0_2, V0_3},
+    released::{Release, V0_1, V0_2, V0_3, V0_4},
     text::TextClient,
 };
 
@@ -132,6 +133,12 @@ fn directories_of_version_0_3_open_whole_and_can_be_written_to() -> Result<()> {
     in_own_network(|| check_directories(V0_3))
 }
 
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn directories_of_version_0_4_open_whole_and_can_be_written_to() -> Result<()> {
+    in_own_network(|| check_directories(V0_4))
+}
+
 fn check_features(release: Release) -> Result<()> {
     let data = Data::unpack(release, "features")?;
     let cluster = data.start(NodeSettings::default())?;
@@ -165,20 +172,33 @@ fn transactions_compacted_topics_and_users_of_version_0_3_open_whole() -> Result
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
-fn the_bucket_of_each_version_is_restored_whole() -> Result<()> {
-    for release in [V0_2, V0_3] {
-        let data = Data::unpack(release, "bucket")?;
-        check_user(&data.restore().context(release.commit)?)?;
-    }
-    Data::unpack(V0_3, "manifests")?.restore().map(drop)
+fn transactions_compacted_topics_and_users_of_version_0_4_open_whole() -> Result<()> {
+    in_own_network(|| check_features(V0_4))
 }
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
-fn two_disks_of_version_0_3_open_whole() -> Result<()> {
-    let data = Data::unpack(V0_3, "disks")?;
-    let second = data.path().join("disk2");
-    data.open(NodeSettings::with(&format!("storage: {{ more-data-dirs: [{second:?}] }}"))).map(drop)
+fn the_bucket_of_each_version_is_restored_whole() -> Result<()> {
+    for release in [V0_2, V0_3, V0_4] {
+        let data = Data::unpack(release, "bucket")?;
+        check_user(&data.restore().context(release.commit)?)?;
+    }
+    for release in [V0_3, V0_4] {
+        Data::unpack(release, "manifests")?.restore().context(release.commit)?;
+    }
+    Ok(())
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn two_disks_of_each_version_open_whole() -> Result<()> {
+    for release in [V0_3, V0_4] {
+        let data = Data::unpack(release, "disks")?;
+        let second = data.path().join("disk2");
+        let settings = NodeSettings::with(&format!("storage: {{ more-data-dirs: [{second:?}] }}"));
+        data.open(settings).context(release.commit)?;
+    }
+    Ok(())
 }
 
 #[test]
@@ -216,30 +236,35 @@ fn no_file_of_the_log_is_kept_before_the_upgrade_is_finished() -> Result<()> {
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn schemas_queues_settings_and_mirrors_of_version_0_3_open_whole() -> Result<()> {
-    in_own_network(|| {
-        let data = Data::unpack(V0_3, "level3")?;
-        let cluster = data.open(on_the_day_of_the_mirror(&data)?)?;
-        for topic in ["a.avsc", "p.proto", "j.json"] {
-            let decoded: Value =
-                serde_json::from_str(&prints(&cluster, &format!("consume {topic}"))?)?;
-            ensure!(decoded == json!({ "item": "tea", "amount": 3 }), "{topic}: {decoded}");
-        }
-        let exported = prints(&cluster, "export")?;
-        for part in
-            ["importer", "workers", "topics.retention-ms", "p.proto-value", "127.0.0.1:39099"]
-        {
-            ensure!(exported.contains(part), "no {part} in {exported}");
-        }
-        let journal = prints(&cluster, "event list --kind topic")?;
-        ensure!(journal.contains("dlq.jobs"), "{journal}");
-        let left = eventually("a record of the queue", || {
-            let left = prints(&cluster, "consume jobs --queue workers")?;
-            ensure!(!left.is_empty(), "it hands out nothing");
-            Ok(left)
-        })?;
-        ensure!(left == "left\n", "the queue has {left:?}");
-        Ok(())
-    })
+    in_own_network(|| check_level_3(V0_3))
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn schemas_queues_settings_and_mirrors_of_version_0_4_open_whole() -> Result<()> {
+    in_own_network(|| check_level_3(V0_4))
+}
+
+fn check_level_3(release: Release) -> Result<()> {
+    let data = Data::unpack(release, "level3")?;
+    let cluster = data.open(on_the_day_of_the_mirror(&data)?)?;
+    for topic in ["a.avsc", "p.proto", "j.json"] {
+        let decoded: Value = serde_json::from_str(&prints(&cluster, &format!("consume {topic}"))?)?;
+        ensure!(decoded == json!({ "item": "tea", "amount": 3 }), "{topic}: {decoded}");
+    }
+    let exported = prints(&cluster, "export")?;
+    for part in ["importer", "workers", "topics.retention-ms", "p.proto-value", "127.0.0.1:39099"] {
+        ensure!(exported.contains(part), "no {part} in {exported}");
+    }
+    let journal = prints(&cluster, "event list --kind topic")?;
+    ensure!(journal.contains("dlq.jobs"), "{journal}");
+    let left = eventually("a record of the queue", || {
+        let left = prints(&cluster, "consume jobs --queue workers")?;
+        ensure!(!left.is_empty(), "it hands out nothing");
+        Ok(left)
+    })?;
+    ensure!(left == "left\n", "the queue has {left:?}");
+    Ok(())
 }
 
 /// The mirror has a retention of its own, of seven days. So the clocks of its nodes are set to ten
@@ -256,7 +281,11 @@ fn on_the_day_of_the_mirror(data: &Data) -> Result<NodeSettings> {
 
 #[test]
 fn the_console_plays_the_recording_and_the_bundle_of_released_versions() -> Result<()> {
-    for (file, topic) in [(V0_2.file("console.rec"), "orders"), (V0_3.file("bundle"), "jobs")] {
+    for (file, topic) in [
+        (V0_2.file("console.rec"), "orders"),
+        (V0_3.file("bundle"), "jobs"),
+        (V0_4.file("bundle"), "jobs"),
+    ] {
         let mut console = command("walrus-tui")?;
         console.arg("replay").arg(&file).args(["--once", "--screen", "topics", "-o", "text"]);
         let shown = process::run(&mut console)?.text()?;
