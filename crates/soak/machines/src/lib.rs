@@ -30,7 +30,7 @@ mod timeline;
 mod world;
 
 pub use bucket::{Bucket, BucketFaults};
-pub use disks::{Drive, DriveFaults};
+pub use disks::{Drive, DriveFaults, Snapshot};
 pub use machine::Machine;
 pub use network::{Firewall, Link};
 pub use process::Process;

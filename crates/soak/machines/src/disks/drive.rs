@@ -12,9 +12,10 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use walrus_storage::disk::{Disk as _, SimDisk, SimFaults};
+use walrus_storage::disk::{Disk as _, DiskFile as _, OpenMode, SimDisk, SimFaults, SimOpenFile};
 use walrus_types::chance::Chance;
 
+use super::unreadable::{SECTOR_BYTES, Unreadable};
 use crate::timeline::Timeline;
 
 /// Each drive has one of these as the usual time of a flush, in microseconds.
@@ -57,8 +58,13 @@ pub struct Drive {
     state: Mutex<State>,
 }
 
+/// A drive as a snapshot of its volume has it: as after a power cut at that moment.
+#[derive(Debug)]
+pub struct Snapshot(SimDisk);
+
 struct State {
     disk: SimDisk,
+    unreadable: Unreadable,
     random: Chance,
     faults: DriveFaults,
     /// The size without the space that other programs take.
@@ -77,6 +83,7 @@ impl Drive {
         let flush_micros = FLUSH_MICROS[random.index(FLUSH_MICROS.len())];
         let state = State {
             disk: SimDisk::new(random.draw()),
+            unreadable: Unreadable::default(),
             random,
             faults: DriveFaults::default(),
             bytes_max: size_bytes,
@@ -131,7 +138,81 @@ impl Drive {
         let disk = self.disk();
         disk.remove_file(path).or_else(|_no_file| disk.remove_dir_all(path))?;
         disk.sync_names_below(path.parent().unwrap_or(path));
+        self.unreadable(|sectors| sectors.removed(path));
         Ok(())
+    }
+
+    /// Overwrites bytes, on the drive and in the page cache. This creates a file that is missing.
+    ///
+    /// # Errors
+    /// None: the drive has no faults meanwhile.
+    pub fn overwrite(&self, path: &Path, at: u64, bytes: &[u8]) -> io::Result<()> {
+        self.unreadable(|sectors| sectors.written(path, &(at..at + bytes.len() as u64)));
+        self.edit(path, |file| file.write_at(bytes, at))
+    }
+
+    /// Gives a file another length, on the drive and in the page cache.
+    ///
+    /// # Errors
+    /// None: the drive has no faults meanwhile.
+    pub fn set_len_bytes(&self, path: &Path, bytes: u64) -> io::Result<()> {
+        self.unreadable(|sectors| sectors.written(path, &(bytes..u64::MAX)));
+        self.edit(path, |file| file.set_len_bytes(bytes))
+    }
+
+    /// Destroys the sector with this byte. Reads of it fail with EIO, also those that the page cache
+    /// could have served. After a write to it they succeed, and its other bytes are zeros.
+    ///
+    /// # Errors
+    /// The file does not exist, or is shorter.
+    pub fn make_unreadable(&self, path: &Path, at: u64) -> io::Result<()> {
+        let file_bytes = self.disk().open_file(path, OpenMode::ReadWrite)?.len_bytes()?;
+        if at >= file_bytes {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        let start = at - at % SECTOR_BYTES;
+        let bytes =
+            usize::try_from(SECTOR_BYTES.min(file_bytes - start)).map_err(io::Error::other)?;
+        self.overwrite(path, start, &vec![0; bytes])?;
+        self.unreadable(|sectors| sectors.insert(path, at / SECTOR_BYTES));
+        Ok(())
+    }
+
+    pub fn snapshot(&self) -> Snapshot {
+        Snapshot(self.disk().power_cut())
+    }
+
+    /// Replaces all files with those of a snapshot. Programs that have used the drive get errors.
+    pub fn set_back(&self, snapshot: &Snapshot) {
+        let mut state = self.state.lock();
+        state.disk = snapshot.0.power_cut();
+        state.unreadable = Unreadable::default();
+        state.power_cuts += 1;
+        state.pass_on_faults();
+    }
+
+    fn edit(
+        &self,
+        path: &Path,
+        edit: impl FnOnce(&SimOpenFile) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let state = self.state.lock();
+        let disk = &state.disk;
+        let dir = path.parent().unwrap_or(path);
+        let is_new = !disk.contains(path);
+        disk.create_dir_all(dir)?;
+        let file = disk.open_file(path, OpenMode::Create)?;
+        if is_new {
+            disk.sync_names_below(path);
+        }
+        disk.set_faults(SimFaults::default());
+        let edited = edit(&file).and_then(|()| file.sync());
+        state.pass_on_faults();
+        edited
+    }
+
+    pub(super) fn unreadable<T>(&self, work: impl FnOnce(&mut Unreadable) -> T) -> T {
+        work(&mut self.state.lock().unreadable)
     }
 
     pub(super) const fn device(&self) -> u64 {
@@ -162,6 +243,22 @@ impl Drive {
         let access = Access { drive: Arc::clone(self), disk: self.disk(), power_cuts };
         access.check()?;
         Ok(access)
+    }
+}
+
+impl Snapshot {
+    /// As [`Drive::files`].
+    #[must_use]
+    pub fn files(&self) -> Vec<(PathBuf, u64)> {
+        self.0.files()
+    }
+
+    /// As [`Drive::content`].
+    ///
+    /// # Errors
+    /// The file did not exist.
+    pub fn content(&self, path: &Path) -> io::Result<Vec<u8>> {
+        self.0.content(path)
     }
 }
 

@@ -5,6 +5,7 @@
 
 mod drive;
 mod file;
+mod unreadable;
 mod writer;
 
 use std::{
@@ -19,7 +20,7 @@ use walrus_host::machine::FileSystem;
 use walrus_storage::disk::{DirEntry, Disk, DiskFile, GroupWriter, OpenMode};
 use walrus_types::chance::Chance;
 
-pub use self::drive::{Drive, DriveFaults};
+pub use self::drive::{Drive, DriveFaults, Snapshot};
 use self::{drive::Access, file::OpenFile, writer::Writer};
 use crate::timeline::Timeline;
 
@@ -114,16 +115,22 @@ impl Disk for Mounts {
         if !to.parent().is_some_and(|dir| access.disk.contains(dir)) {
             return Err(io::Error::from_raw_os_error(libc::ENOENT));
         }
-        access.disk.rename(from, to)
+        access.disk.rename(from, to)?;
+        access.drive.unreadable(|sectors| sectors.renamed(from, to));
+        Ok(())
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
-        self.access(path)?.disk.remove_file(path)
+        let access = self.access(path)?;
+        access.disk.remove_file(path)?;
+        access.drive.unreadable(|sectors| sectors.removed(path));
+        Ok(())
     }
 
     fn remove_dir_all(&self, dir: &Path) -> io::Result<()> {
-        let disk = self.access(dir)?.disk;
+        let Access { drive, disk, .. } = self.access(dir)?;
         disk.remove_dir_all(dir)?;
+        drive.unreadable(|sectors| sectors.removed(dir));
         // The removal of the directory is durable at once. A power cut must not bring back files
         // without it, because nobody could sync their removal.
         disk.sync_names_below(dir);

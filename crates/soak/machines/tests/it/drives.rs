@@ -154,3 +154,38 @@ fn groups_complete_in_any_order_and_a_wait_for_them_can_be_cut_short() {
     });
     ended.unwrap();
 }
+
+#[test]
+fn an_unreadable_sector_fails_only_its_reads_until_it_is_written() {
+    let played = simulate(1, |world| {
+        let machine = machine(world);
+        let drive = root(&machine);
+        drive.overwrite(Path::new(FILE), 0, &[1; 1536]).unwrap();
+        drive.make_unreadable(Path::new(FILE), 600).unwrap();
+        machine.cut_power();
+        run(&machine, || {
+            let moved = Path::new("/moved");
+            disk().rename(Path::new(FILE), moved).unwrap();
+            let file = disk().open(moved, OpenMode::ReadWrite).unwrap();
+            let is_readable = |at| file.read_at(&mut [0; 512], at).is_ok();
+            let before = [0, 1, 1023, 1024].map(is_readable);
+            file.write_at(&[2; 512], 512).unwrap();
+            (before, is_readable(1))
+        })
+    });
+    assert_eq!(played.unwrap(), ([true, false, false, true], true));
+}
+
+#[test]
+fn a_drive_that_is_set_back_has_the_files_of_its_snapshot() {
+    let found = simulate(1, |world| {
+        let drive = root(&machine(world));
+        drive.overwrite(Path::new(FILE), 0, b"older").unwrap();
+        let snapshot = drive.snapshot();
+        drive.set_len_bytes(Path::new(FILE), 2).unwrap();
+        drive.overwrite(Path::new("/newer"), 0, b"newer").unwrap();
+        drive.set_back(&snapshot);
+        (drive.files().len(), drive.content(Path::new(FILE)).unwrap())
+    });
+    assert_eq!(found.unwrap(), (1, b"older".to_vec()));
+}
