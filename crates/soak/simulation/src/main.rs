@@ -31,6 +31,7 @@ mod run;
 mod scenario;
 mod scenes;
 mod search;
+mod wal_groups;
 
 fn main() -> std::process::ExitCode {
     cli::main()

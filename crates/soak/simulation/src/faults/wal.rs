@@ -3,18 +3,10 @@
 //! The power cut takes the batch from the segment's file, so the log has the node's only copy.
 //! With a flipped bit in the head of an entry, the node does not even know that the batch existed.
 
-use std::{
-    collections::BTreeMap,
-    ops::Range,
-    path::{Path, PathBuf},
-    rc::Rc,
-    slice,
-    sync::Arc,
-};
+use std::{collections::BTreeMap, path::PathBuf, rc::Rc, slice, sync::Arc};
 
 use walrus_machines::Drive;
 use walrus_metadata::Metadata;
-use walrus_storage::store::logged;
 use walrus_types::{SegmentId, batch, chance::Chance};
 
 use super::{
@@ -35,14 +27,9 @@ use crate::{
         faults::{Direction, FileKind},
         operations::Target,
     },
+    wal_groups::{Group, logs},
 };
 
-/// These describe a group as `storage/src/wal/format.rs` writes it.
-const GROUP_MAGIC: &[u8] = b"WGr\x01";
-const PAGE_BYTES: usize = 4096;
-const HEADER_BYTES: usize = 72;
-/// The fixed part of an entry's head ends with the kind, and the length of the rest.
-const HEAD_FIXED_BYTES: usize = 28;
 /// Only the newest groups of a log are searched for batches.
 const GROUPS_MAX: usize = 32;
 /// A batch begins with its offset, length, epoch, version and checksum.
@@ -60,18 +47,6 @@ struct Batch {
     segment: SegmentId,
     position: usize,
     bytes: Vec<u8>,
-}
-
-/// A durable write of a log.
-struct Group {
-    path: PathBuf,
-    position: usize,
-    bytes: Vec<u8>,
-    entries: u64,
-    ring_id: u64,
-    lsn: u64,
-    durable: u64,
-    released: u64,
 }
 
 /// The place of a batch in a log.
@@ -284,23 +259,6 @@ fn entries(node: &Node, batches: &BTreeMap<Vec<u8>, Batch>) -> Vec<Entry> {
     entries
 }
 
-/// The groups on a drive, by the id of their ring.
-fn logs(drive: &Drive) -> BTreeMap<u64, Vec<Group>> {
-    let mut logs: BTreeMap<u64, Vec<Group>> = BTreeMap::new();
-    for (path, _) in drive.files() {
-        if path.extension().is_none_or(|extension| extension != "wal") {
-            continue;
-        }
-        let Ok(content) = drive.content(&path) else { continue };
-        for position in (PAGE_BYTES..content.len()).step_by(PAGE_BYTES) {
-            if let Some(group) = Group::parse(&path, position, &content[position..]) {
-                logs.entry(group.ring_id).or_default().push(group);
-            }
-        }
-    }
-    logs
-}
-
 /// The newest groups that the next start replays, and in which it distinguishes damage from torn writes.
 fn replayed(mut groups: Vec<Group>, passes: usize) -> Vec<Group> {
     let released = groups.iter().map(|group| group.released).max().unwrap_or(0);
@@ -313,48 +271,6 @@ fn replayed(mut groups: Vec<Group>, passes: usize) -> Vec<Group> {
     groups.sort_by_key(|group| std::cmp::Reverse(group.lsn));
     groups.truncate(GROUPS_MAX);
     groups
-}
-
-impl Group {
-    fn parse(path: &Path, position: usize, bytes: &[u8]) -> Option<Self> {
-        let number = |range: Range<usize>| bytes.get(range).map(little_endian);
-        if !bytes.starts_with(GROUP_MAGIC)
-            || number(4..8)? != u64::from(batch::crc32c(bytes.get(8..72)?))
-        {
-            return None;
-        }
-        Some(Self {
-            path: path.to_owned(),
-            position,
-            bytes: bytes.get(..usize::try_from(number(20..24)?).ok()?)?.to_vec(),
-            entries: number(12..16)?,
-            ring_id: number(32..40)?,
-            lsn: number(40..48)?,
-            durable: number(56..64)?,
-            released: number(64..72)?,
-        })
-    }
-
-    /// The places in this group of the heads of a segment's entries, oldest first.
-    fn heads_of(&self, segment: SegmentId) -> Vec<Range<usize>> {
-        let mut heads = Vec::new();
-        let mut start = HEADER_BYTES;
-        for _ in 0..self.entries {
-            let rest = start + HEAD_FIXED_BYTES;
-            let Some(&[kind, length]) = self.bytes.get(rest - 2..rest) else { break };
-            let end = rest + usize::from(length);
-            let Some(head) = self.bytes.get(rest..end) else { break };
-            if logged(kind, head).segment == Some(segment) {
-                heads.push(start..end);
-            }
-            start = end;
-        }
-        heads
-    }
-}
-
-fn little_endian(field: &[u8]) -> u64 {
-    field.iter().rev().fold(0, |sum, byte| (sum << 8) | u64::from(*byte))
 }
 
 impl Batch {
