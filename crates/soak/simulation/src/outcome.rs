@@ -43,6 +43,10 @@ pub(crate) enum Rule {
     OperationsEnd,
     HealthIsTrue,
     BucketRestores,
+    IntactCopies,
+    LossIsReported,
+    Healing,
+    Erasure,
     RunEnds,
     RunRepeats,
 }
@@ -112,6 +116,10 @@ impl fmt::Display for Rule {
             Self::OperationsEnd => "an operator's command does what it says",
             Self::HealthIsTrue => "health is true",
             Self::BucketRestores => "the bucket restores at any moment",
+            Self::IntactCopies => "no intact copy is destroyed",
+            Self::LossIsReported => "every loss with evidence is reported",
+            Self::Healing => "damage heals, or a finding names the way out",
+            Self::Erasure => "deleted records leave the drives",
             Self::RunEnds => "a run ends with an outcome",
             Self::RunRepeats => "a seed decides everything",
         })

@@ -10,7 +10,7 @@ use crate::{
     node::Node,
     operator::{
         act::{Act, eventually, metadata, sleep_ms},
-        nodes,
+        configs, nodes,
         target::wrapping,
     },
     outcome::{Failure, Rule},
@@ -18,7 +18,8 @@ use crate::{
     scenario::{faults::FileKind, operations::Target},
 };
 
-pub(super) const SCRUB_FLAG: &str = "--scrub";
+const SCRUB_PERIOD: &str = "scrub.period-ms";
+const SCRUB_PERIOD_MS: &str = "2000";
 
 /// A file with a flipped bit.
 struct Damage {
@@ -49,18 +50,32 @@ pub(super) async fn flip_bit(
     if damage.check_repaired(run).await.is_ok() {
         run.count("damaged files that needed no scrub", 1);
     } else {
-        // The flag stays until the repair, because other faults may end the process before it.
-        node.flags.borrow_mut().push(SCRUB_FLAG.to_owned());
-        drop(nodes::stop(&node).await?);
         let wanted = format!("{} has repaired the {kind:?} file of {}", node.id, damage.segment);
-        eventually(run, Rule::Recovery, &wanted, async || damage.check_repaired(run).await).await?;
-        node.flags.borrow_mut().retain(|flag| flag != SCRUB_FLAG);
+        scrub_until(run, &wanted, async || damage.check_repaired(run).await).await?;
     }
     if kind == FileKind::State && damage.segment.revision > 0 {
         // Without another copy, health shows `producer_state_lost` for an hour or until a restart.
         drop(nodes::stop(&node).await?);
     }
     Ok(())
+}
+
+/// Shortens the period of the scrub from a week to seconds, until the damage is healed.
+pub(super) async fn scrub_until(
+    run: &Run,
+    wanted: &str,
+    is_healed: impl AsyncFn() -> Result<(), String>,
+) -> Result<(), Failure> {
+    let attempt = async || {
+        if is_healed().await.is_err() {
+            // Another event may have reset the setting.
+            configs::try_set(run, SCRUB_PERIOD, Some(SCRUB_PERIOD_MS)).await?;
+            sleep_ms(1000).await;
+        }
+        is_healed().await
+    };
+    eventually(run, Rule::Healing, wanted, attempt).await?;
+    configs::set(run, SCRUB_PERIOD, None).await
 }
 
 impl Damage {

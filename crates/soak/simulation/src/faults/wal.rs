@@ -10,18 +10,18 @@ use walrus_metadata::Metadata;
 use walrus_types::{SegmentId, batch, chance::Chance};
 
 use super::{
-    damage::{SCRUB_FLAG, is_replica, sealed},
+    damage::{is_replica, scrub_until, sealed},
     network,
     redundancy::{self, File, Files},
 };
 use crate::{
     node::Node,
     operator::{
-        act::{Act, eventually, metadata, sleep_ms},
-        drives, nodes, partitions,
+        act::{Act, metadata, sleep_ms},
+        drives, partitions,
         target::wrapping,
     },
-    outcome::{Failure, Rule},
+    outcome::Failure,
     run::Run,
     scenario::{
         faults::{Direction, FileKind},
@@ -110,12 +110,8 @@ async fn flip_bit(
     // The scrubber checks only sealed segments.
     partitions::roll_all(run).await?;
     if batch.check_repaired(run, &node).await.is_err() {
-        node.flags.borrow_mut().push(SCRUB_FLAG.to_owned());
-        drop(nodes::stop(&node).await?);
         let wanted = format!("{} has repaired a batch of {}", node.id, batch.segment);
-        let attempt = async || batch.check_repaired(run, &node).await;
-        eventually(run, Rule::Recovery, &wanted, attempt).await?;
-        node.flags.borrow_mut().retain(|flag| flag != SCRUB_FLAG);
+        scrub_until(run, &wanted, async || batch.check_repaired(run, &node).await).await?;
     }
     Ok(())
 }

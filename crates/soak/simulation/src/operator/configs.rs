@@ -35,17 +35,19 @@ pub(super) async fn setting(act: &Act<'_>, change: &Change<'_>) -> Result<(), Fa
     set(act.run, change.key, None).await
 }
 
-async fn set(run: &Run, key: &str, value: Option<&str>) -> Result<(), Failure> {
+pub(crate) async fn set(run: &Run, key: &str, value: Option<&str>) -> Result<(), Failure> {
+    let attempt = async || try_set(run, key, value).await;
+    eventually(run, Rule::OperationsEnd, &format!("{key} is {value:?}"), attempt).await
+}
+
+pub(crate) async fn try_set(run: &Run, key: &str, value: Option<&str>) -> Result<(), String> {
     let values = BTreeMap::from([(key.to_owned(), value.map(str::to_owned))]);
     let request = EditRequest { edits: vec![Edit::Settings { node: None, values }] };
-    let attempt = async || {
-        admin::send::<Edited>(run, "/v1/edits", &request).await.map_err(|why| why.to_string())?;
-        let mut shown = admin::get::<SettingList>(run, "/v1/settings").await?.items;
-        shown.retain(|item| item.key == key);
-        let is_set = shown.iter().any(|item| item.source == "cluster");
-        if is_set == value.is_some() { Ok(()) } else { Err(format!("the nodes show {shown:?}")) }
-    };
-    eventually(run, Rule::OperationsEnd, &format!("{key} is {value:?}"), attempt).await
+    admin::send::<Edited>(run, "/v1/edits", &request).await.map_err(|why| why.to_string())?;
+    let mut shown = admin::get::<SettingList>(run, "/v1/settings").await?.items;
+    shown.retain(|item| item.key == key);
+    let is_set = shown.iter().any(|item| item.source == "cluster");
+    if is_set == value.is_some() { Ok(()) } else { Err(format!("the nodes show {shown:?}")) }
 }
 
 pub(super) async fn topic_config(

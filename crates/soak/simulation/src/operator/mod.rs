@@ -8,7 +8,7 @@
 
 pub(crate) mod act;
 pub(crate) mod admin;
-mod configs;
+pub(crate) mod configs;
 pub(crate) mod drives;
 pub(crate) mod nodes;
 pub(crate) mod partitions;
