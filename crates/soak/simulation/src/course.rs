@@ -118,7 +118,8 @@ async fn phases(run: &Rc<Run>) -> Result<(), Failure> {
     run.count("records read", seen.read + seen.read_back);
     run.count("commits", seen.commits);
     checks::finish(run).await?;
-    Box::pin(damage_states_at_rest(run)).await
+    Box::pin(damage_states_at_rest(run)).await?;
+    Box::pin(checks::erased::finish(run)).await
 }
 
 /// Repeats the flips in state files. While clients write, compaction replaces a damaged segment

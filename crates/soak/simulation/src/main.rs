@@ -14,6 +14,7 @@
 //! Each run has a process of its own: `search` starts them, and shrinks a scenario that fails.
 //! Read next: `course.rs`, and `docs/internals/simulation.md`.
 
+mod census;
 mod checks;
 mod cli;
 mod clients;

@@ -29,11 +29,15 @@ pub(crate) struct Group {
     pub(crate) released: u64,
 }
 
+pub(crate) fn is_log(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "wal")
+}
+
 /// The groups on a drive, by the id of their ring.
 pub(crate) fn logs(drive: &Drive) -> BTreeMap<u64, Vec<Group>> {
     let mut logs: BTreeMap<u64, Vec<Group>> = BTreeMap::new();
     for (path, _) in drive.files() {
-        if path.extension().is_none_or(|extension| extension != "wal") {
+        if !is_log(&path) {
             continue;
         }
         let Ok(content) = drive.content(&path) else { continue };

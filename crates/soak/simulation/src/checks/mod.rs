@@ -7,6 +7,7 @@
 //! | health is true | `health.rs` | the verdict with probes |
 //! | every response is one that a client can handle | `lost.rs` | a lost object with the response to a Fetch |
 //! | the bucket restores at any moment | `restore/` | a restored cluster with the log |
+//! | deleted records leave the drives | `erased.rs` | the drives before and after the deletion of the topics |
 //!
 //! `observer.rs` keeps the batches of each partition as they were before compaction. Each check
 //! counts what it has compared, and what it had to skip.
@@ -14,6 +15,7 @@
 pub(crate) mod ask;
 mod batch;
 mod derived;
+pub(crate) mod erased;
 mod health;
 pub(crate) mod lost;
 mod minority;
