@@ -76,7 +76,7 @@ SIMULATION = $(CARGO) run --profile simulation --locked -q -p walrus-simulation 
 WITH_LOGS = $(if $(filter-out 0,$(LOGS)),--no-shrink --logs$(if $(filter-out 1,$(LOGS)),='$(LOGS)'))
 # The program rejects two of these together, and logs in a search.
 SIMULATE = $(strip $(if $(SEED),--seed '$(SEED)') $(if $(SCENARIO),'$(SCENARIO)') \
-	$(if $(FOR),--for '$(FOR)') $(if $(SEEDS),--seeds '$(SEEDS)'))
+	$(if $(FOR),--for '$(FOR)') $(if $(SEEDS),--seeds '$(SEEDS)') $(if $(DAMAGE),--damage))
 
 # Crates whose tests hold pages of docs/ against the code.
 DOCUMENTED = walrus-config walrus-wire walrus-admin-api walrus-frontend walrus-operator walrus-playbook \

@@ -17,7 +17,6 @@ use walrus_types::{chance::Chance, units};
 use crate::{
     course, logs,
     outcome::Failure,
-    scenario::Scenario,
     search::{
         Search, Shrinking, Source, Work, Workers, child, file, interrupt, note,
         planted::{self, Bug},
@@ -32,6 +31,7 @@ Examples:
   walrus-simulation show --seed 7 > seven.yaml      write its scenario, to edit it
   walrus-simulation run seven.yaml                  run a scenario file
   walrus-simulation search --for 10m                try new seeds on all cores
+  walrus-simulation search --for 10m --damage       the same with damaged files only
   walrus-simulation search --seeds 1..100 --twice   check that each seed repeats
   walrus-simulation search scenarios/               run every scenario of a directory
   walrus-simulation planted                         check that each planted bug is found
@@ -63,6 +63,9 @@ enum Command {
         /// The seed that draws the scenario
         #[arg(long)]
         seed: u64,
+        /// Let seeds draw only damage to files, of every kind
+        #[arg(long)]
+        damage: bool,
     },
     /// Run many seeds or scenario files, each in a process of its own
     #[command(after_help = EXAMPLES)]
@@ -77,6 +80,9 @@ struct RunArgs {
     /// The seed that draws the scenario
     #[arg(long)]
     seed: Option<u64>,
+    /// Let seeds draw only damage to files, of every kind
+    #[arg(long, conflicts_with = "file")]
+    damage: bool,
     /// A scenario file, as `show` prints it
     file: Option<PathBuf>,
     /// Print the logs of all machines; without a filter: info,openraft=error
@@ -107,6 +113,9 @@ struct SearchArgs {
     /// Begin --for with this seed instead of a random one
     #[arg(long, value_name = "SEED", conflicts_with_all = ["seeds", "files"])]
     first: Option<u64>,
+    /// Let seeds draw only damage to files, of every kind
+    #[arg(long, conflicts_with = "files")]
+    damage: bool,
     /// Run everything in two processes, and compare the outcomes
     #[arg(long)]
     twice: bool,
@@ -159,7 +168,7 @@ enum Verdict {
 pub(crate) fn main() -> ExitCode {
     let verdict = match Cli::parse().command {
         Command::Run(args) => run(args),
-        Command::Show { seed } => show(seed),
+        Command::Show { seed, damage } => show(&Source::of_seed(seed, damage)),
         Command::Search(args) => search(&args),
         Command::Planted(args) => find_planted(args),
     };
@@ -183,7 +192,8 @@ fn run(args: RunArgs) -> Result<Verdict> {
     if let Some(parent) = args.parent {
         child::end_with(parent)?;
     }
-    let source = args.seed.map(Source::Seed).or(args.file.map(Source::File));
+    let source = args.seed.map(|seed| Source::of_seed(seed, args.damage));
+    let source = source.or(args.file.map(Source::File));
     let source = source.context("give --seed or a scenario file")?;
     let scenario = source.scenario()?;
     if let Source::File(path) = &source {
@@ -208,8 +218,8 @@ fn run(args: RunArgs) -> Result<Verdict> {
     Ok(if outcome.failure.is_some() { Verdict::Failed } else { Verdict::Passed })
 }
 
-fn show(seed: u64) -> Result<Verdict> {
-    print(file::to_yaml(&Scenario::of_seed(seed))?.trim_end())?;
+fn show(source: &Source) -> Result<Verdict> {
+    print(file::to_yaml(&source.scenario()?)?.trim_end())?;
     Ok(Verdict::Passed)
 }
 
@@ -225,7 +235,8 @@ fn search(args: &SearchArgs) -> Result<Verdict> {
     let workers = Workers::new(args.common.jobs)?;
     interrupt::catch()?;
     print(&format!("running {work}, {} at a time", workers.count()))?;
-    let search = Search { work, twice: args.twice, keep_going: args.keep_going };
+    let search =
+        Search { work, only_damage: args.damage, twice: args.twice, keep_going: args.keep_going };
     let totals = search.run(&workers, |source, failure| {
         let describe = if args.keep_going { report::failure_line } else { report::failure };
         print(&describe(source, failure))

@@ -1,7 +1,7 @@
 //! The nodes of one cluster, and the ways to reach them.
 
 use std::{
-    cell::RefCell,
+    cell::{Cell, RefCell},
     net::{IpAddr, Ipv4Addr},
     rc::Rc,
     sync::Arc,
@@ -36,6 +36,8 @@ pub(crate) struct Cluster {
     /// Clusters are numbered from 1. Node `n` of cluster `c` has the address `10.0.c.n`.
     pub(crate) number: u8,
     pub(crate) plan: ClusterPlan,
+    /// A scene has damaged its files, so a read may find no intact copy.
+    pub(crate) is_damaged: Cell<bool>,
     world: &'static World,
     failure: FirstFailure,
     /// Also those that are retired.
@@ -49,7 +51,14 @@ impl Cluster {
         plan: ClusterPlan,
         failure: FirstFailure,
     ) -> Rc<Self> {
-        Rc::new(Self { number, plan, world, failure, nodes: RefCell::default() })
+        Rc::new(Self {
+            number,
+            plan,
+            is_damaged: Cell::new(false),
+            world,
+            failure,
+            nodes: RefCell::default(),
+        })
     }
 
     /// Starts the nodes of the plan, each with these further flags.

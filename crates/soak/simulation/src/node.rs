@@ -48,6 +48,7 @@ pub(crate) struct Node {
     pub(crate) flags: RefCell<Vec<String>>,
     plan: ClusterPlan,
     life: RefCell<Option<Life>>,
+    last_error: RefCell<Option<String>>,
     is_retired: Cell<bool>,
     holds: Rc<()>,
     pauses: Cell<u32>,
@@ -96,6 +97,7 @@ impl Node {
             flags: RefCell::new(flags),
             plan,
             life: RefCell::default(),
+            last_error: RefCell::default(),
             is_retired: Cell::new(false),
             holds: Rc::default(),
             pauses: Cell::new(0),
@@ -122,6 +124,11 @@ impl Node {
     /// Whether it has a process that is not paused.
     pub(crate) fn is_running(&self) -> bool {
         self.process().is_some() && self.pauses.get() == 0
+    }
+
+    /// The error with which its last process has ended.
+    pub(crate) fn last_error(&self) -> Option<String> {
+        self.last_error.borrow().clone()
     }
 
     pub(crate) fn is_retired(&self) -> bool {
@@ -224,7 +231,9 @@ impl Node {
             }
             let life = self.start();
             life.process.ended().await;
-            let Some(error) = life.inside.lock().error.take() else { continue };
+            let error = life.inside.lock().error.take();
+            self.last_error.replace(error.clone());
+            let Some(error) = error else { continue };
             if Rc::strong_count(&self.excuses) == 1 {
                 let what = format!("{} has ended: {error}", self.name());
                 failure.report(Rule::NodesKeepRunning.broken(what));

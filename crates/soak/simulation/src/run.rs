@@ -113,9 +113,9 @@ impl Run {
         self.events.borrow().contains_key(event)
     }
 
-    /// Whether a bit has been flipped on a drive so far.
+    /// Whether a file has been damaged so far.
     pub(crate) fn was_damaged(&self) -> bool {
-        self.has_happened("flip-bit") || self.has_happened("flip-wal-bit")
+        ["flip-bit", "flip-wal-bit", "damage-replica"].iter().any(|event| self.has_happened(event))
     }
 
     /// Whether a read may find a flipped bit. Its fault holds `redundancy` until the repair.

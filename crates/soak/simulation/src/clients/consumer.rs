@@ -270,7 +270,7 @@ impl Consumer {
         let from = place.position.offset;
         if let Err(why) = Error::check(data.error_code, format!("{about} from offset {from}")) {
             let was_follower = place.follower.take().is_some();
-            if session.run.damage_explains(why.code()) {
+            if session.damage_explains(&why) {
                 return Err(Error::Excused(why.to_string()));
             }
             // The Java consumer believes only the leader that an offset is out of range.

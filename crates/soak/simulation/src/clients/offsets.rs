@@ -95,7 +95,7 @@ pub(super) async fn list_offset(
     let found = found.ok_or_else(|| Error::missing(&about))?;
     match Error::check(found.error_code, &about) {
         Ok(()) => Ok(found.offset),
-        Err(why) if session.run.damage_explains(why.code()) => Err(Error::Excused(why.to_string())),
+        Err(why) if session.damage_explains(&why) => Err(Error::Excused(why.to_string())),
         Err(why) => Err(why),
     }
 }

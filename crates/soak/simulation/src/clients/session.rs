@@ -132,6 +132,12 @@ impl Session {
         sleep(Duration::from_millis(self.random.between(least_ms, most_ms))).await;
     }
 
+    /// Whether damaged files explain this error of a request that reads records.
+    pub(super) fn damage_explains(&self, why: &Error) -> bool {
+        let is_corrupt = why.code() == Some(ResponseError::CorruptMessage);
+        (is_corrupt && self.cluster.is_damaged.get()) || self.run.damage_explains(why.code())
+    }
+
     pub(super) fn count(&self, what: &str) {
         self.run.count(what, 1);
     }

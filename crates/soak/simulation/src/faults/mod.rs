@@ -3,14 +3,17 @@
 //! Each fault heals itself, and does the cleanup that the manual expects of an operator. Faults
 //! overlap, so the end of one must not end another: see `crate::layers`, and the guards of a
 //! node.
-//! Those of `damage.rs`, `wal.rs` and `loss.rs` destroy data, and `redundancy.rs` says when they may.
+//! Those of `damage.rs`, `replica.rs`, `wal.rs` and `loss.rs` destroy data, and
+//! `redundancy.rs` says when they may.
 
 mod clock;
 mod damage;
+mod files;
 mod loss;
 mod network;
 mod process;
 mod redundancy;
+mod replica;
 mod storage;
 mod unreachable;
 mod wal;
@@ -20,15 +23,23 @@ use std::{rc::Rc, time::Duration};
 use tokio::time::{Instant, sleep_until};
 use walrus_types::chance::Chance;
 
+pub(crate) use self::{
+    files::Victim,
+    network::isolation,
+    redundancy::{check_intact, replicas_have_their_files, segment_file},
+};
 use self::{
-    network::Outage,
+    network::{
+        Outage::{self, Bridge},
+        disturb,
+    },
     process::{Blow, Starving, starve},
     storage::{
         BucketTrouble::{Fails, Silent, Slow},
-        DriveTrouble, bucket,
+        DriveTrouble::{self, Hangs},
+        bucket, drive,
     },
 };
-pub(crate) use self::{network::isolation, redundancy::replicas_have_their_files};
 use crate::{
     operator::act::Act,
     outcome::Failure,
@@ -79,41 +90,37 @@ impl Fault {
                 clock::jump(act, target, ahead_ms, for_ms).await;
             }
             Self::Isolate { ref target, direction, for_ms } => {
-                network::disturb(act, target, Outage::Nodes(direction), for_ms).await;
+                disturb(act, target, Outage::Nodes(direction), for_ms).await;
             }
             Self::CutLink { ref target, other, direction, for_ms } => {
-                network::disturb(act, target, Outage::Link { other, direction }, for_ms).await;
+                disturb(act, target, Outage::Link { other, direction }, for_ms).await;
             }
-            Self::Bridge { ref target, for_ms } => {
-                network::disturb(act, target, Outage::Bridge, for_ms).await;
-            }
+            Self::Bridge { ref target, for_ms } => disturb(act, target, Bridge, for_ms).await,
             Self::CutClients { ref target, direction, for_ms } => {
-                network::disturb(act, target, Outage::Clients(direction), for_ms).await;
+                disturb(act, target, Outage::Clients(direction), for_ms).await;
             }
             Self::Unreachable { ref target, for_ms, refuses, judged } => {
                 network::shut(act, target, for_ms, refuses, judged).await?;
             }
             Self::SlowLinks { ref target, delay_ms, for_ms } => {
-                network::disturb(act, target, Outage::Slow { delay_ms }, for_ms).await;
+                disturb(act, target, Outage::Slow { delay_ms }, for_ms).await;
             }
             Self::ResetConnections { ref target } => network::reset(act, target).await,
             Self::Flap { ref target, every_ms, for_ms } => {
                 network::flap(act, target, Duration::from_millis(every_ms), for_ms).await;
             }
             Self::SlowDrive { ref target, delay_ms, for_ms } => {
-                storage::drive(act, target, DriveTrouble::Slow { delay_ms }, for_ms).await?;
+                drive(act, target, DriveTrouble::Slow { delay_ms }, for_ms).await?;
             }
-            Self::HangingDrive { ref target, for_ms } => {
-                storage::drive(act, target, DriveTrouble::Hangs, for_ms).await?;
-            }
+            Self::HangingDrive { ref target, for_ms } => drive(act, target, Hangs, for_ms).await?,
             Self::FullDrive { ref target, free_mib, for_ms } => {
-                storage::drive(act, target, DriveTrouble::Full { free_mib }, for_ms).await?;
+                drive(act, target, DriveTrouble::Full { free_mib }, for_ms).await?;
             }
             Self::FailingWrites { ref target, percent, for_ms } => {
-                storage::drive(act, target, DriveTrouble::Writes { percent }, for_ms).await?;
+                drive(act, target, DriveTrouble::Writes { percent }, for_ms).await?;
             }
             Self::FailingFlushes { ref target, percent, for_ms } => {
-                storage::drive(act, target, DriveTrouble::Flushes { percent }, for_ms).await?;
+                drive(act, target, DriveTrouble::Flushes { percent }, for_ms).await?;
             }
             Self::SlowBucket { delay_ms, for_ms } => bucket(act, Slow { delay_ms }, for_ms).await,
             Self::FailingBucket { percent, for_ms } => bucket(act, Fails { percent }, for_ms).await,
@@ -123,6 +130,9 @@ impl Fault {
             }
             Self::FlipWalBit { ref target, seed, for_ms, failover_ms, heads } => {
                 wal::flip(act, target, Chance::seeded(seed), for_ms, failover_ms, heads).await?;
+            }
+            Self::DamageReplica { ref target, damage, for_ms, down_ms } => {
+                replica::harm(act, target, damage, for_ms, down_ms).await?;
             }
             Self::LoseDrive { ref target, after_ms, afterwards } => {
                 loss::drive(act, target, after_ms, afterwards).await?;

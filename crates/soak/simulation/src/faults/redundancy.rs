@@ -2,13 +2,18 @@
 //!
 //! The metadata alone is not enough: it also lists a replica that still copies its segment.
 
-use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use walrus_machines::Drive;
 use walrus_metadata::Metadata;
 use walrus_types::{SegmentId, batch};
 
 use crate::{
+    census,
     cluster::Cluster,
     node::Node,
     operator::{
@@ -45,26 +50,39 @@ impl Files {
                 continue;
             }
             for (path, bytes) in drive.files() {
-                let end: PathBuf =
-                    path.iter().skip(path.iter().count().saturating_sub(3)).collect();
-                files.insert(end, File { drive: Arc::clone(&drive), path, bytes });
+                if census::is_in_quarantine(&path) {
+                    continue;
+                }
+                files.insert(name_of(&path), File { drive: Arc::clone(&drive), path, bytes });
             }
         }
         Self(files)
     }
 
-    /// The names are those of `storage/src/store/segment/path.rs`.
     pub(super) fn get(&self, id: SegmentId, kind: FileKind) -> Option<&File> {
-        let revision = if id.revision > 0 { format!(".r{}", id.revision) } else { String::new() };
         let extension = match kind {
             FileKind::Log => "log",
             FileKind::Index => "index",
             FileKind::State => "state",
         };
-        let directory = format!("{}/{}", id.partition.topic.0, id.partition.partition.0);
-        let name = format!("{directory}/{:020}.{}{revision}.{extension}", id.base.0, id.epoch.0);
-        self.0.get(&PathBuf::from(name))
+        self.named(&segment_file(id, extension))
     }
+
+    pub(super) fn named(&self, name: &Path) -> Option<&File> {
+        self.0.get(name)
+    }
+}
+
+/// The last three parts of a path, which are the same for all replicas of a segment.
+pub(super) fn name_of(path: &Path) -> PathBuf {
+    path.iter().skip(path.iter().count().saturating_sub(3)).collect()
+}
+
+/// The last three parts of the path. The names are those of `storage/src/store/segment/path.rs`.
+pub(crate) fn segment_file(id: SegmentId, extension: &str) -> PathBuf {
+    let revision = if id.revision > 0 { format!(".r{}", id.revision) } else { String::new() };
+    let directory = format!("{}/{}", id.partition.topic.0, id.partition.partition.0);
+    format!("{directory}/{:020}.{}{revision}.{extension}", id.base.0, id.epoch.0).into()
 }
 
 impl File {
@@ -112,6 +130,12 @@ pub(crate) async fn replicas_have_their_files(run: &Run) -> Result<(), Failure> 
         check_files(&run.cluster, &metadata, &earlier, measure)
     };
     eventually(run, Rule::Recovery, "all listed replicas are complete", attempt).await
+}
+
+/// Whether each node has all sealed segments that it had to have `earlier`, with intact batches.
+pub(crate) async fn check_intact(cluster: &Cluster, earlier: &Metadata) -> Result<(), String> {
+    let metadata = cluster.metadata().await.ok_or("no node serves")?;
+    check_files(cluster, &metadata, earlier, Measure::IntactBatches)
 }
 
 fn check_metadata(cluster: &Cluster, metadata: &Metadata) -> Result<(), String> {

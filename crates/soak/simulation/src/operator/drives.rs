@@ -41,6 +41,11 @@ pub(super) async fn use_for(act: &Act<'_>, target: &Target, for_ms: u64) -> Resu
     further.drain_and_remove().await
 }
 
+/// The drive with the data directory.
+pub(crate) fn first_of(node: &Node) -> Arc<Drive> {
+    node.machine.drive(Path::new(DATA)).expect("every node has a data drive")
+}
+
 /// The drives on which a node has or had segments.
 pub(crate) fn all_of(node: &Node) -> Vec<Arc<Drive>> {
     let mut drives = Vec::new();

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::operations::Target;
+use super::{damage::FileDamage, operations::Target};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "kind", rename_all = "kebab-case", rename_all_fields = "kebab-case")]
@@ -139,7 +139,7 @@ pub(crate) enum Fault {
         for_ms: u64,
     },
     /// Flips a bit in a file of a sealed segment. `seed` picks the segment and the bit. Unless the
-    /// node has repaired the file after `for_ms`, it is restarted with `--scrub`.
+    /// node has repaired the file after `for_ms`, the period of the scrub is shortened.
     FlipBit {
         target: Target,
         file: FileKind,
@@ -159,6 +159,16 @@ pub(crate) enum Fault {
         /// shorter. The other follower is behind, and the leader is down when the node returns.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         heads: bool,
+    },
+    /// Harms one segment file, open or sealed, all of which another node has too. An older file is
+    /// `for_ms` old. After `for_ms` more, the segment is rolled and scrubbed.
+    DamageReplica {
+        target: Target,
+        damage: FileDamage,
+        for_ms: u64,
+        /// The node is killed first, and stays down for this time.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        down_ms: Option<u64>,
     },
     /// A further drive is added, and breaks after it was used for `after_ms`.
     LoseDrive {

@@ -4,6 +4,7 @@
 //! failed can be shrunk, kept as a test, and edited. Nothing here knows how it is played.
 
 mod configs;
+pub(crate) mod damage;
 mod draw;
 pub(crate) mod faults;
 pub(crate) mod links;

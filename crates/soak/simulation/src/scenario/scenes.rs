@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::links::Plan;
+use super::{damage::DamagePlan, links::Plan};
 
 /// The first five play on the cluster of the scenario. The others have a cluster of their own.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -61,6 +61,11 @@ pub(crate) enum Scene {
     /// A leader is killed and returns, and then the other replica goes down.
     SecondFailure {
         script: Script,
+    },
+    /// Any files are damaged, missing or older, also those with the last copy of a record.
+    DamageFiles {
+        script: Script,
+        plan: DamagePlan,
     },
     /// A node catches up with more metadata than the ring of its log holds.
     GrowMetadata {

@@ -25,6 +25,9 @@ const RANGES: &[(&str, RangeInclusive<u64>)] = &[
     ("again-after-ms", SPAN_MS),
     ("failover-ms", SPAN_MS),
     ("down-ms", SPAN_MS),
+    ("outage-ms", SPAN_MS),
+    ("rest-ms", SPAN_MS),
+    ("nodes", 1..=NODES_MAX as u64),
     ("stall-ms", SPAN_MS),
     ("delay-ms", SPAN_MS),
     ("every-ms", SPAN_MS),
@@ -130,7 +133,8 @@ mod tests {
 
     #[test]
     fn each_range_belongs_to_a_field_that_seeds_draw() {
-        let scenarios: Vec<Scenario> = (0..2000).map(Scenario::of_seed).collect();
+        let mut scenarios: Vec<Scenario> = (0..2000).map(Scenario::of_seed).collect();
+        scenarios.extend((0..100).map(Scenario::of_damage_seed));
         let drawn = serde_json::to_string(&scenarios).unwrap();
         for (name, _range) in RANGES {
             assert!(drawn.contains(&format!("\"{name}\":")), "{name}");

@@ -78,6 +78,27 @@ impl Ledger {
         self.lines.push(Line { record, standing: Standing::Kept });
     }
 
+    /// The acknowledged records, oldest first.
+    pub(super) fn records(&self) -> Vec<&Written> {
+        self.lines.iter().map(|line| &line.record).collect()
+    }
+
+    pub(super) fn outcome(&self, transaction: usize) -> Outcome {
+        self.outcomes[transaction]
+    }
+
+    pub(super) const fn is_compacted(&self) -> bool {
+        self.is_compacted
+    }
+
+    /// Whether even `read_uncommitted` may lack the record with this index in [`Ledger::records`].
+    pub(super) fn may_be_removed_by_compaction(&self, index: usize) -> bool {
+        let transaction = self.lines[index].record.transaction;
+        let may_be_aborted =
+            transaction.is_some_and(|number| self.outcomes[number] != Outcome::Committed);
+        self.may_be_compacted(index) || (self.is_compacted && may_be_aborted)
+    }
+
     pub(super) fn end(&mut self, transaction: usize, outcome: Outcome) -> Result<(), String> {
         let is_divided = self.outcomes[transaction] == Outcome::Divided;
         if is_divided && outcome == Outcome::Committed {

@@ -13,11 +13,13 @@
 //! | `objects.rs` | harms objects of the bucket, and skips a lost one |
 //! | `takeover.rs` | takes the bucket away from a cluster that still runs |
 //! | `losses.rs` | lost nodes and disks |
+//! | `damage/` | damaged, missing and older files |
 //! | `retention.rs` | retention, DeleteRecords, and a new topic with an old name |
 //! | `growth.rs` | large metadata |
 //! | `links/` | mirrors, promotions and failovers between two clusters |
 
 mod copies;
+mod damage;
 mod growth;
 mod ledger;
 mod links;
@@ -71,6 +73,9 @@ impl Scene {
             }
             Self::SecondFailure { script } => {
                 losses::second_failure(run, act, script).boxed_local()
+            }
+            Self::DamageFiles { script, plan } => {
+                damage::play(run, act, script, plan).boxed_local()
             }
             Self::GrowMetadata { seed, newcomer } => {
                 growth::catch_up(run, act, *seed, *newcomer).boxed_local()

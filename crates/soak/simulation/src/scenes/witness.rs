@@ -56,7 +56,7 @@ struct Transactor {
     open: Option<usize>,
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Step {
     Write,
     WriteInTransaction,
@@ -185,9 +185,18 @@ impl Witness {
 
     /// Skips the reads, because they would miss the records that retention has deleted.
     pub(super) async fn play_without_reads(&mut self, steps: u32) -> Result<(), Failure> {
+        self.play_without(steps, &[Step::Read]).await
+    }
+
+    /// Only writes and pauses. A roll could heal damage, and a commit could hide a group's position.
+    pub(super) async fn play_as_clients(&mut self, steps: u32) -> Result<(), Failure> {
+        self.play_without(steps, &[Step::Read, Step::Roll, Step::CommitOffsets]).await
+    }
+
+    async fn play_without(&mut self, steps: u32, skipped: &[Step]) -> Result<(), Failure> {
         for _ in 0..steps {
             let step = self.any_step();
-            if !matches!(step, Step::Read) {
+            if !skipped.contains(&step) {
                 Box::pin(self.take(step)).await?;
             }
         }
@@ -514,9 +523,12 @@ impl Witness {
     }
 
     /// A coordinator learns of a cut a moment after the command has ended.
-    async fn check_group(&mut self) -> Result<(), Failure> {
+    pub(super) async fn check_group_before(
+        &self,
+        reused_from: &BTreeMap<i32, i64>,
+    ) -> Result<(), Failure> {
         let partitions = Vec::from_iter(self.partitions());
-        let Self { site, name, reused_from, .. } = &*self;
+        let Self { site, name, .. } = self;
         let attempt = async || {
             let mut session = session_at(site);
             let asked = committed_offsets(&mut session, name, &site.topic.name, &partitions).await;
@@ -536,7 +548,7 @@ impl Witness {
     /// Old and new producers write to every partition, and then the whole log is judged.
     pub(super) async fn finish(&mut self) -> Result<(), Failure> {
         self.write_everywhere().await?;
-        Box::pin(self.check_group()).await?;
+        Box::pin(self.check_group_before(&self.reused_from)).await?;
         self.read_back().await
     }
 

@@ -49,6 +49,7 @@ fn play_in(mut command: Command, source: &Source) -> Result<Outcome> {
     command.args(["run", "--json", "--no-shrink", "--parent"]).arg(process::id().to_string());
     match source {
         Source::Seed(seed) => command.arg("--seed").arg(seed.to_string()),
+        Source::DamageSeed(seed) => command.args(["--damage", "--seed"]).arg(seed.to_string()),
         Source::File(path) => command.arg("--").arg(path),
     };
     command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(errors.try_clone()?);

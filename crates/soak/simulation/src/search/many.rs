@@ -26,6 +26,8 @@ const PROGRESS_EVERY: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub(crate) struct Search {
     pub(crate) work: Work,
+    /// The seeds draw only damage to files.
+    pub(crate) only_damage: bool,
     pub(crate) twice: bool,
     pub(crate) keep_going: bool,
 }
@@ -51,7 +53,7 @@ impl Search {
         let began = Instant::now();
         let is_over = AtomicBool::new(false);
         let goes_on = || !is_over.load(Ordering::Relaxed) && !interrupt::has_come();
-        let sources = self.work.sources(began).take_while(|_| goes_on());
+        let sources = self.work.sources(began, self.only_damage).take_while(|_| goes_on());
         let play = |source: Source| -> Result<_> {
             let played = if self.twice { child::play_twice(&source) } else { child::play(&source) };
             let outcome = match played {
@@ -89,13 +91,18 @@ impl Search {
 }
 
 impl Work {
-    fn sources(&self, began: Instant) -> Box<dyn Iterator<Item = Source> + Send + '_> {
+    fn sources(
+        &self,
+        began: Instant,
+        only_damage: bool,
+    ) -> Box<dyn Iterator<Item = Source> + Send + '_> {
+        let source = move |seed| Source::of_seed(seed, only_damage);
         match self {
             &Self::NewSeeds { first, time } => {
                 let is_due = move |seed: &u64| *seed == first || began.elapsed() < time;
-                Box::new((first..=u64::MAX).take_while(is_due).map(Source::Seed))
+                Box::new((first..=u64::MAX).take_while(is_due).map(source))
             }
-            Self::Seeds(seeds) => Box::new(seeds.clone().map(Source::Seed)),
+            Self::Seeds(seeds) => Box::new(seeds.clone().map(source)),
             Self::Files(files) => Box::new(files.iter().cloned().map(Source::File)),
         }
     }

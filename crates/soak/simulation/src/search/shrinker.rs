@@ -6,7 +6,11 @@
 
 use std::collections::VecDeque;
 
-use crate::scenario::{Event, Scenario};
+use crate::scenario::{
+    Action, Event, Scenario,
+    damage::{DamagePlan, Strike},
+    scenes::Scene,
+};
 
 /// The number of seeds with which a step is tried.
 const ROUNDS: u64 = 4;
@@ -33,6 +37,7 @@ pub(crate) struct Candidate {
 #[derive(Debug)]
 enum Step {
     RemoveEvents(Vec<Event>),
+    RemoveStrike(Strike),
     RemoveWorkload(String),
     RemoveTopic(String),
     Shorten,
@@ -101,11 +106,21 @@ fn steps(scenario: &Scenario) -> VecDeque<Step> {
             break;
         }
     }
+    for plan in damage_plans(&mut scenario.clone()) {
+        steps.extend(plan.strikes.iter().cloned().map(Step::RemoveStrike));
+    }
     let workloads = scenario.workloads.iter().rev();
     steps.extend(workloads.map(|workload| Step::RemoveWorkload(workload.name.clone())));
     steps.extend(scenario.topics.iter().map(|topic| Step::RemoveTopic(topic.name.clone())));
     steps.extend([Step::Shorten, Step::RemoveBucket, Step::RemoveRacks, Step::RemoveNode]);
     steps
+}
+
+fn damage_plans(scenario: &mut Scenario) -> impl Iterator<Item = &mut DamagePlan> {
+    scenario.events.iter_mut().filter_map(|event| match &mut event.action {
+        Action::Scene(Scene::DamageFiles { plan, .. }) => Some(plan),
+        _ => None,
+    })
 }
 
 impl Step {
@@ -114,6 +129,11 @@ impl Step {
         let mut smaller = scenario.clone();
         match self {
             Self::RemoveEvents(events) => smaller.events.retain(|event| !events.contains(event)),
+            Self::RemoveStrike(strike) => {
+                for plan in damage_plans(&mut smaller) {
+                    plan.strikes.retain(|other| other != strike);
+                }
+            }
             Self::RemoveWorkload(name) => {
                 smaller.workloads.retain(|workload| workload.name != *name);
             }

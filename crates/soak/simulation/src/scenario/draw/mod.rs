@@ -3,6 +3,7 @@
 //! Each seed uses only some kinds of faults and features. If every run had all of them, each would
 //! be too rare to meet itself again, and some would hide others.
 
+mod damage;
 mod dice;
 mod faults;
 mod links;
@@ -73,7 +74,33 @@ impl Scenario {
         scenario.cluster.settings.insert("raft.replication-connections".to_owned(), connections);
         let threads = pick(random, &["1", "2"]);
         scenario.cluster.settings.insert("compaction.threads".to_owned(), threads.to_owned());
+        let damage = damage::draw_events(random, &scenario);
+        scenario.events.extend(damage);
+        scenario.events.sort_by_key(|event| event.at_ms);
         scenario
+    }
+
+    /// A scenario that has only the scene `damage-files`, with any kind of damage.
+    pub(crate) fn of_damage_seed(seed: u64) -> Self {
+        let random = &mut Chance::seeded(!Chance::seeded(seed).draw());
+        let cluster =
+            ClusterPlan { nodes: 1, racks: Vec::new(), bucket: false, ..draw_cluster(random) };
+        let topic = Topic {
+            name: "orders".to_owned(),
+            partitions: 1,
+            replicas: 1,
+            config: BTreeMap::new(),
+        };
+        let event =
+            Event { at_ms: 0, trigger: None, action: Action::Scene(damage::draw_scene(random)) };
+        Self {
+            seed,
+            lasts_ms: 1000,
+            cluster,
+            topics: vec![topic],
+            workloads: Vec::new(),
+            events: vec![event],
+        }
     }
 }
 

@@ -157,7 +157,8 @@ mod tests {
             for event in Scenario::of_seed(seed).events {
                 if let Action::Scene(scene) = event.action {
                     kinds.insert(discriminant(&scene));
-                    has_scene |= !matches!(scene, Scene::Retention { .. });
+                    has_scene |=
+                        !matches!(scene, Scene::Retention { .. } | Scene::DamageFiles { .. });
                 }
             }
             seeds += u32::from(has_scene);

@@ -1,0 +1,193 @@
+//! Knows which records the damage has left without an intact copy. Only those may be lost.
+//!
+//! Damage takes no time, so a census just before it and one just after it differ only by the damage.
+//! A copy that disappears at any other moment is the work of Walrus, and excuses nothing.
+
+use std::{
+    collections::BTreeSet,
+    ops::Range,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use walrus_metadata::Metadata;
+use walrus_types::{NodeId, batch::crc32c};
+
+use crate::{
+    census::{Found, Mark, Place},
+    faults::segment_file,
+    scenario::damage::{FileDamage, FileHarm, Files},
+    scenes::ledger::Written,
+};
+
+/// What the damage has left of the knowledge that records have existed.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Evidence {
+    /// The drives may look as if the lost records had never been written.
+    Nothing,
+    /// They show that records are lost, but may not show how many.
+    OfLoss,
+    /// They show how far each segment has reached.
+    #[default]
+    OfEnd,
+}
+
+/// One strike, as it has turned out.
+pub(super) struct Blow<'a> {
+    pub(super) node: NodeId,
+    pub(super) damage: FileDamage,
+    pub(super) is_running: bool,
+    /// The newest group of the node's write-ahead log is gone, as after a torn write.
+    pub(super) took_end_of_log: bool,
+    pub(super) before: Vec<Found>,
+    pub(super) after: Vec<Found>,
+    pub(super) metadata: &'a Metadata,
+    pub(super) nodes: usize,
+    pub(super) replicas: i16,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Model {
+    pub(super) evidence: Evidence,
+    harmed_nodes: BTreeSet<NodeId>,
+    /// Only one node is harmed, and the topic has other replicas.
+    has_spared_a_replica: bool,
+    doomed: BTreeSet<Mark>,
+    /// Batches that look intact, but that Walrus cannot be expected to use.
+    void: BTreeSet<Place>,
+    /// The times in which a node may have written to a file that was deleted.
+    leaks: Vec<Range<Duration>>,
+}
+
+impl Model {
+    pub(super) fn take(&mut self, blow: &Blow<'_>) {
+        let before = self.with_copies(&blow.before, blow.metadata);
+        let places: BTreeSet<_> = blow.before.iter().map(|found| &found.place).collect();
+        // The damage has altered these batches outside their checksum, or has put them there.
+        let strays = blow.after.iter().filter(|found| !places.contains(&found.place));
+        self.void.extend(strays.map(|found| found.place.clone()));
+        if blow.is_running {
+            self.void.extend(released_unawares(blow));
+        }
+        let after = self.with_copies(&blow.after, blow.metadata);
+        let doomed: Vec<_> = before.difference(&after).copied().collect();
+        let offsets: Vec<_> = doomed.iter().map(|mark| mark.offset).collect();
+        tracing::info!(node = %blow.node, ?offsets, "these offsets have no intact copy any more");
+        self.doomed.extend(doomed);
+        self.harmed_nodes.insert(blow.node);
+        self.has_spared_a_replica = self.harmed_nodes.len() == 1 && blow.replicas > 1;
+        self.evidence = self.evidence.min(self.evidence_after(blow));
+    }
+
+    fn evidence_after(&self, blow: &Blow<'_>) -> Evidence {
+        match blow.damage.files {
+            files if files.are_of_segments() => Evidence::OfEnd,
+            Files::WriteAheadLog if !blow.took_end_of_log => Evidence::OfLoss,
+            Files::Metadata => Evidence::OfLoss,
+            // The other nodes remember a drive.
+            Files::Drive if 2 * self.harmed_nodes.len() < blow.nodes => Evidence::OfLoss,
+            _ => Evidence::Nothing,
+        }
+    }
+
+    /// The records that have a copy which counts.
+    fn with_copies(&self, census: &[Found], metadata: &Metadata) -> BTreeSet<Mark> {
+        let mut surplus = BTreeSet::new();
+        for Found { place, marks } in census {
+            if is_surplus(place, metadata) {
+                surplus.extend(marks.iter().map(|mark| (place.node, *mark)));
+            }
+        }
+        let mut all = BTreeSet::new();
+        for Found { place, marks } in
+            census.iter().filter(|found| !self.void.contains(&found.place))
+        {
+            if place.is_in_log() {
+                all.extend(marks.iter().filter(|mark| !surplus.contains(&(place.node, **mark))));
+            } else if !is_surplus(place, metadata) {
+                all.extend(marks);
+            }
+        }
+        all
+    }
+
+    pub(super) fn leak(&mut self, time: Range<Duration>) {
+        self.leaks.push(time);
+    }
+
+    pub(super) fn may_lose(&self, record: &Written) -> bool {
+        let is_record =
+            |mark: &Mark| mark.offset == record.offset && mark.value_crc == crc32c(&record.value);
+        self.doomed.iter().any(is_record)
+            || self.leaks.iter().any(|time| time.contains(&record.drafted_at))
+    }
+
+    /// Whether a marker behind this offset may be lost, in any partition.
+    pub(super) fn may_lose_marker_after(&self, offset: i64) -> bool {
+        !self.leaks.is_empty()
+            || self.doomed.iter().any(|mark| mark.is_marker && mark.offset > offset)
+    }
+
+    /// Whether anything may be lost, also of the internal topics.
+    pub(super) fn may_lose_any(&self) -> bool {
+        !self.doomed.is_empty() || !self.leaks.is_empty()
+    }
+
+    pub(super) fn may_lose_coordinator_state(&self) -> bool {
+        !self.leaks.is_empty() || self.doomed.iter().any(|mark| !mark.has_producer)
+    }
+
+    /// Whether every record has an intact copy, on a node that can know that it has them all.
+    pub(super) fn must_heal_itself(&self) -> bool {
+        let has_proof = self.evidence == Evidence::OfEnd || self.has_spared_a_replica;
+        has_proof && !self.may_lose_any()
+    }
+
+    pub(super) fn doomed(&self) -> u64 {
+        self.doomed.len() as u64
+    }
+}
+
+/// The copies in the log of a running node that it will release, because it takes them for written.
+fn released_unawares(blow: &Blow<'_>) -> Vec<Place> {
+    let is_own = |found: &&Found| found.place.node == Some(blow.node);
+    let mut written = BTreeSet::new();
+    for found in blow.before.iter().filter(is_own).filter(|found| !found.place.is_in_log()) {
+        written.extend(found.marks.iter().copied());
+    }
+    let may_go_to_deleted_file = matches!(blow.damage.harm, FileHarm::Missing | FileHarm::Older);
+    let mut places = Vec::new();
+    for found in blow.after.iter().filter(is_own).filter(|found| found.place.is_in_log()) {
+        if may_go_to_deleted_file || found.marks.iter().any(|mark| written.contains(mark)) {
+            places.push(found.place.clone());
+        }
+    }
+    places
+}
+
+/// Whether the node may delete this file, because the metadata has its records elsewhere.
+fn is_surplus(place: &Place, metadata: &Metadata) -> bool {
+    let Some(node) = place.node else { return false };
+    if place.is_in_log() || place.is_in_quarantine() {
+        return false;
+    }
+    for (partition, chain) in metadata.partitions() {
+        let open = segment_file(chain.open().key.of(partition), "log");
+        if !place.path.parent().is_some_and(|dir| dir.ends_with(directory_of(&open))) {
+            continue;
+        }
+        // The metadata may be older than the newest segments.
+        if place.path.file_name() >= open.file_name() {
+            return false;
+        }
+        let is_this = |file: PathBuf| place.path.ends_with(file);
+        let mut keys = chain.sealed().iter().map(|(key, _)| *key);
+        let key = keys.find(|key| is_this(segment_file(key.of(partition), "log")));
+        return key.is_none_or(|key| chain.members(key).iter().all(|member| member.node != node));
+    }
+    true
+}
+
+fn directory_of(file: &Path) -> &Path {
+    file.parent().unwrap_or(file)
+}

@@ -1,0 +1,243 @@
+//! An operator who does nothing but read health and the last words of nodes, and run what they name.
+
+use std::{
+    cell::{Cell, RefCell},
+    collections::{BTreeMap, BTreeSet},
+    rc::Rc,
+    time::Duration,
+};
+
+use tokio::time::sleep;
+use walrus_admin_api::health::{Finding, Severity};
+use walrus_metadata::Cut;
+use walrus_types::NodeId;
+
+use super::{judge::Shown, remedies::Remedy, strikes::Striker};
+use crate::{
+    census,
+    node::Node,
+    operator::act::eventually,
+    outcome::{Failure, Rule},
+    scenes::site::is_ready,
+};
+
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Walrus gets this time to do without a command that it names.
+const PATIENCE: Duration = Duration::from_secs(20);
+/// A trouble that lasts this long after the last strike or command is a dead end.
+const TROUBLE_MAX: Duration = Duration::from_secs(75);
+/// More commands than this lead in a circle.
+const COMMANDS_MAX: u32 = 12;
+/// These findings tell of the past, and stay when all is well again.
+const LASTING: [&str; 4] = ["loss", "records_lost", "producer_state_lost", QUARANTINED];
+const QUARANTINED: &str = "records_quarantined";
+/// These findings report that records are lost, or can be read nowhere.
+const OF_LOSS: [&str; 3] = ["loss", "records_lost", "segment_damaged"];
+
+pub(super) struct Operator<'a> {
+    striker: &'a Striker<'a>,
+    /// The strikes have ended, so the operator may act.
+    has_begun: Cell<bool>,
+    may_lack_topic: Cell<bool>,
+    seen: RefCell<Seen>,
+}
+
+#[derive(Default)]
+struct Seen {
+    /// What is wrong now, one line each.
+    troubles: Vec<String>,
+    /// The findings of the last look.
+    findings: Vec<Finding>,
+    /// The codes of all looks.
+    codes: BTreeSet<String>,
+    cuts: Vec<(i32, Cut)>,
+    commands: Vec<String>,
+    is_recovered: bool,
+}
+
+impl<'a> Operator<'a> {
+    pub(super) fn new(striker: &'a Striker<'a>) -> Self {
+        Self {
+            striker,
+            has_begun: Cell::new(false),
+            may_lack_topic: Cell::new(false),
+            seen: RefCell::default(),
+        }
+    }
+
+    pub(super) fn begin(&self) {
+        self.has_begun.set(true);
+    }
+
+    /// Returns only if a rule is broken.
+    pub(super) async fn watch(&self) -> Failure {
+        let run = &self.striker.site.run;
+        let mut named_since: BTreeMap<Remedy, Duration> = BTreeMap::new();
+        let mut well_at = run.now();
+        let mut commands = 0;
+        loop {
+            sleep(LOOK_EVERY).await;
+            let named = Box::pin(self.look()).await;
+            let now = run.now();
+            if !self.has_begun.get() || self.seen.borrow().troubles.is_empty() {
+                well_at = now;
+                named_since.clear();
+            }
+            named_since.retain(|remedy, _| named.contains(remedy));
+            for remedy in named {
+                named_since.entry(remedy).or_insert(now);
+            }
+            let mut due = named_since.iter().filter(|(_, since)| now >= **since + PATIENCE);
+            let Some(remedy) = due.next().map(|(remedy, _)| remedy.clone()) else {
+                if now >= well_at + TROUBLE_MAX {
+                    let what =
+                        format!("for {TROUBLE_MAX:?} nothing has healed, and no command helps");
+                    return self.explain(Rule::Healing.broken(what));
+                }
+                continue;
+            };
+            commands += 1;
+            if commands > COMMANDS_MAX {
+                return self
+                    .explain(Rule::Healing.broken("the commands of the findings do not help"));
+            }
+            if let Err(failure) = Box::pin(self.apply(&remedy)).await {
+                return self.explain(failure);
+            }
+            named_since.remove(&remedy);
+            well_at = run.now();
+        }
+    }
+
+    async fn apply(&self, remedy: &Remedy) -> Result<(), Failure> {
+        let site = self.striker.site;
+        if self.striker.model.borrow().must_heal_itself() {
+            let what = format!("an intact replica is left, but health asks for {remedy:?}");
+            return Err(Rule::Healing.broken(what));
+        }
+        tracing::info!(?remedy, "the operator runs what a finding names");
+        let result = remedy.apply(site).await;
+        if *remedy == Remedy::Recover && result.is_ok() {
+            self.seen.borrow_mut().is_recovered = true;
+            self.may_lack_topic.set(true);
+        }
+        site.run.count(&format!("damage: commands `{}`", remedy.name()), 1);
+        self.seen.borrow_mut().commands.push(format!("{remedy:?}: {result:?}"));
+        Ok(())
+    }
+
+    /// Notes what the cluster shows, and returns the commands that it names.
+    async fn look(&self) -> BTreeSet<Remedy> {
+        let site = self.striker.site;
+        let mut troubles = Vec::new();
+        let mut named = BTreeSet::new();
+        let mut findings = Vec::new();
+        match site.cluster.admin().health().await {
+            Ok(health) => findings = health.findings,
+            Err(why) => troubles.push(format!("health: {why}")),
+        }
+        findings.retain(|finding| finding.severity > Severity::Note);
+        for finding in findings.iter().filter(|finding| !LASTING.contains(&finding.code.as_str())) {
+            let text = serde_json::to_string(finding).expect("a finding is plain data");
+            named.extend(Remedy::named_in(&text));
+            troubles.push(text);
+        }
+        for node in site.cluster.nodes() {
+            if !is_ready(&node).await {
+                let error = node.last_error().unwrap_or_default();
+                named.extend(Remedy::named_in(&error));
+                troubles.push(format!("{} does not serve: {error}", node.id));
+            }
+        }
+        self.note_cuts().await;
+        if self.may_lack_topic.get() && troubles.is_empty() {
+            // A recovery may have lost the topic, and its application needs one.
+            let created = Box::pin(site.cluster.try_create(&site.topic)).await;
+            self.may_lack_topic.set(created.is_err());
+        }
+        let mut seen = self.seen.borrow_mut();
+        if seen.troubles != troubles {
+            tracing::info!(?troubles, "the operator sees a change");
+        }
+        seen.codes.extend(findings.iter().map(|finding| finding.code.clone()));
+        seen.findings = findings;
+        seen.troubles = troubles;
+        named
+    }
+
+    /// Compaction removes a cut from the chain.
+    async fn note_cuts(&self) {
+        let site = self.striker.site;
+        let Ok(metadata) = site.metadata().await else { return };
+        if let Some(topic) = metadata.topic_named(&site.topic.name) {
+            let cuts = &mut self.seen.borrow_mut().cuts;
+            for (index, chain) in topic.partitions() {
+                for cut in chain.cuts().into_iter().map(|cut| (index.0, cut)) {
+                    if !cuts.contains(&cut) {
+                        cuts.push(cut);
+                    }
+                }
+            }
+        }
+        self.striker.metadata.replace(metadata);
+    }
+
+    pub(super) async fn all_serve(&self) -> Result<(), String> {
+        for node in self.striker.site.cluster.nodes() {
+            if !is_ready(&node).await {
+                return Err(format!("{} does not", node.id));
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until health has only findings about the past. Returns all that it has reported.
+    pub(super) async fn settled(&self) -> Result<Shown, Failure> {
+        let site = self.striker.site;
+        let attempt = async || {
+            self.look().await;
+            self.seen.borrow().troubles.first().cloned().map_or(Ok(()), Err)
+        };
+        eventually(&site.run, Rule::Healing, "health has no current trouble", attempt).await?;
+        let mut quarantined = BTreeSet::new();
+        for node in self.with_quarantine() {
+            for found in census::in_files(&node, census::is_in_quarantine) {
+                quarantined.extend(found.marks.iter().map(|mark| (mark.offset, mark.value_crc)));
+            }
+        }
+        let seen = self.seen.borrow();
+        let has_finding = OF_LOSS.iter().any(|code| seen.codes.contains(*code));
+        Ok(Shown {
+            quarantined,
+            cuts: seen.cuts.clone(),
+            has_finding,
+            is_recovered: seen.is_recovered,
+            ..Shown::default()
+        })
+    }
+
+    /// The nodes whose quarantine health names.
+    fn with_quarantine(&self) -> Vec<Rc<Node>> {
+        let seen = self.seen.borrow();
+        let is_named = |id: NodeId| {
+            let mut findings = seen.findings.iter();
+            findings.any(|finding| finding.code == QUARANTINED && finding.subject == id.to_string())
+        };
+        let mut nodes = self.striker.site.cluster.nodes();
+        nodes.retain(|node| is_named(node.id));
+        nodes
+    }
+
+    pub(super) async fn discard_quarantine(&self) -> Result<(), Failure> {
+        Ok(())
+    }
+
+    /// Adds what the operator knows to the message of a failure.
+    pub(super) fn explain(&self, failure: Failure) -> Failure {
+        let seen = self.seen.borrow();
+        let mut lines = vec![failure.what];
+        lines.extend(seen.troubles.iter().map(|trouble| format!("  trouble: {trouble}")));
+        lines.extend(seen.commands.iter().map(|command| format!("  command: {command}")));
+        failure.rule.broken(lines.join("\n"))
+    }
+}

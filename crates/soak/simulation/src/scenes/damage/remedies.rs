@@ -1,0 +1,122 @@
+//! The commands that findings and the errors of nodes name, and how an operator runs them.
+
+use std::{path::PathBuf, rc::Rc};
+
+use walrus_admin_api::plan::Wanted;
+use walrus_config::{RecoverCommand, StorageOutput};
+use walrus_types::{NodeId, PartitionIndex};
+
+use crate::{
+    node::{DATA, Node},
+    operator::drives,
+    scenes::site::Site,
+};
+
+/// In the order in which an operator prefers them.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Remedy {
+    GiveUp {
+        topic: String,
+        partition: PartitionIndex,
+    },
+    UnsafeSeal {
+        topic: String,
+        partition: PartitionIndex,
+    },
+    /// `walrusd recover`, with all nodes as survivors.
+    Recover,
+}
+
+impl Remedy {
+    /// `text` is the JSON of a finding, or the error with which a node has ended.
+    pub(super) fn named_in(text: &str) -> Vec<Self> {
+        let mut remedies = Vec::new();
+        if let Some((topic, partition)) = partition_after(text, "walrusctl segment give-up ") {
+            remedies.push(Self::GiveUp { topic, partition });
+        }
+        if let Some((topic, partition)) = partition_after(text, "walrusctl segment unsafe-seal ") {
+            remedies.push(Self::UnsafeSeal { topic, partition });
+        }
+        if text.contains("walrusd recover --") {
+            remedies.push(Self::Recover);
+        }
+        remedies
+    }
+
+    pub(super) const fn name(&self) -> &'static str {
+        match self {
+            Self::GiveUp { .. } => "segment give-up",
+            Self::UnsafeSeal { .. } => "segment unsafe-seal",
+            Self::Recover => "recover",
+        }
+    }
+
+    pub(super) async fn apply(&self, site: &Site) -> Result<(), String> {
+        let wanted = match self.clone() {
+            Self::GiveUp { topic, partition } => Wanted::GiveUpSegments { topic, partition },
+            Self::UnsafeSeal { topic, partition } => Wanted::UnsafeSeal { topic, partition },
+            Self::Recover => return recover(&site.cluster.nodes()).await,
+        };
+        Box::pin(site.carry_out(&wanted)).await?;
+        Ok(())
+    }
+}
+
+/// The steps of `docs/recovery.md` for several survivors. Only the one with the newest metadata
+/// accepts the command.
+async fn recover(nodes: &[Rc<Node>]) -> Result<(), String> {
+    let _down: Vec<_> = nodes.iter().map(|node| node.kill()).collect();
+    if nodes.len() > 1 {
+        for node in nodes {
+            let list = list_of(node.id);
+            let export = RecoverCommand { export: Some(list.clone()), ..plain_command() };
+            run_recover(node, export).await?;
+            let content = drives::first_of(node).content(&list).map_err(|why| why.to_string())?;
+            for other in nodes {
+                let drive = drives::first_of(other);
+                drive.set_len_bytes(&list, 0).map_err(|why| why.to_string())?;
+                drive.overwrite(&list, 0, &content).map_err(|why| why.to_string())?;
+            }
+        }
+    }
+    let mut refusals = Vec::new();
+    for node in nodes {
+        let others = nodes.iter().filter(|other| other.id != node.id);
+        let with = others.map(|other| list_of(other.id)).collect();
+        let command = RecoverCommand { confirm: Some(node.id), with, ..plain_command() };
+        match run_recover(node, command).await {
+            Ok(()) => return Ok(()),
+            Err(why) => refusals.push(why),
+        }
+    }
+    Err(refusals.join("; "))
+}
+
+fn list_of(node: NodeId) -> PathBuf {
+    format!("{DATA}/{node}.json").into()
+}
+
+fn plain_command() -> RecoverCommand {
+    RecoverCommand {
+        dry_run: false,
+        confirm: None,
+        with: Vec::new(),
+        export: None,
+        skip_bucket: false,
+        output: StorageOutput::Json,
+    }
+}
+
+async fn run_recover(node: &Node, command: RecoverCommand) -> Result<(), String> {
+    let running = node
+        .run_tool(move |config| walrusd::tools::recover::run(&command, &config, &mut Vec::new()));
+    running.await.map_err(|why| format!("{}: {why:#}", node.id))
+}
+
+/// The `orders/0` that follows a command.
+fn partition_after(text: &str, command: &str) -> Option<(String, PartitionIndex)> {
+    let (_, rest) = text.split_once(command)?;
+    let (topic, rest) = rest.split_once('/')?;
+    let digits: String = rest.chars().take_while(char::is_ascii_digit).collect();
+    Some((topic.to_owned(), PartitionIndex(digits.parse().ok()?)))
+}
