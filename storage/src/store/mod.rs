@@ -10,7 +10,7 @@
 //! `being_read.rs` serves readers that lag. `control.rs` stores control records, and
 //! `reached.rs` the ends of open segments.
 //! `remove.rs` deletes segments, `pruned.rs` has the status of deletions, and `retained.rs` keeps
-//! the files of pruned segments for a grace time.
+//! the files of pruned segments for a grace time. `quarantine/` keeps what nobody has deleted.
 //!
 //! `several/` joins the stores of a node's disks. `background.rs` limits background work on one.
 //!
@@ -34,6 +34,7 @@ mod pages;
 mod present;
 mod progress;
 mod pruned;
+mod quarantine;
 mod reached;
 mod recovery;
 mod removal;
@@ -69,6 +70,10 @@ pub use self::{
     kept::{Keeping, KeptStats, KeptTopics},
     open::{StoreOpenError, StoreOpened},
     pruned::{DeletionStats, LEFTOVERS_MAX, Leftover, PrunedHeld},
+    quarantine::{
+        QuarantineContent, QuarantineCursor, QuarantineError, QuarantineId, QuarantineNote,
+        QuarantinePage, QuarantineReason, Quarantined,
+    },
     reached::Reached,
     recovery::Damage,
     removal::Removal,

@@ -27,6 +27,7 @@ use super::{
     present::Present,
     progress::Progress,
     pruned::Deletions,
+    quarantine::Quarantine,
     reached::Ends,
     reserve::Reserve,
     retained::Retained,
@@ -85,6 +86,7 @@ pub(crate) struct Shared {
     failed: OnceLock<StoreFailed>,
     pub(super) deletions: Deletions,
     pub(super) retained: Retained,
+    pub(super) quarantine: Quarantine,
     /// Segments in which loading, a read or the recovery has found damage; [`DAMAGED_MAX`] at most.
     pub(super) damaged: Mutex<BTreeSet<SegmentId>>,
     /// Sealed segments whose index was written without a digest, with their sizes.
@@ -123,8 +125,10 @@ impl Shared {
             ends,
             inline,
         } = parts;
+        let disk: Arc<dyn Disk> = Arc::<Logs>::clone(&kept);
         Self {
-            disk: Arc::<Logs>::clone(&kept),
+            quarantine: Quarantine::new(Arc::clone(&disk), &dir),
+            disk,
             kept,
             keeping: Mutex::default(),
             reclaiming: Reclaiming::default(),

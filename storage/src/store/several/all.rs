@@ -170,7 +170,7 @@ impl Stores {
 
     /// The stores that may have a segment. The others are spared a deletion, which would erase their
     /// write-ahead logs.
-    fn that_may_have(&self, id: SegmentId) -> impl Iterator<Item = Store> {
+    pub(super) fn that_may_have(&self, id: SegmentId) -> impl Iterator<Item = Store> {
         let is_alone = self.0.read().members.len() == 1;
         self.each().filter(move |store| {
             is_alone || store.shared().segment_in_use(id).is_some() || store.has(id)

@@ -8,6 +8,7 @@ mod all;
 mod listed;
 mod moving;
 mod place;
+mod quarantine;
 mod twice;
 
 use std::{
@@ -72,7 +73,7 @@ impl Stores {
     }
 
     /// Adds a disk. One with segments must be added before any segment is used: if another disk has
-    /// one of them too, the worse copy is deleted. Blocks on the disks.
+    /// one of them too, the worse copy is deleted or quarantined. Blocks on the disks.
     ///
     /// # Errors
     /// A disk cannot be listed, or such a copy cannot be deleted.
@@ -92,9 +93,14 @@ impl Stores {
         Ok(())
     }
 
-    /// Takes a disk out, unless it is the first, has segments, or one of its handles is in use.
+    /// Takes a disk out, unless it is the first, has segments or entries in its quarantine, or one
+    /// of its handles is in use.
     #[must_use]
     pub fn remove(&self, path: &Path) -> Option<Store> {
+        let member = self.members().into_iter().find(|member| member.path == path)?;
+        if !member.store.quarantined().is_ok_and(|entries| entries.is_empty()) {
+            return None;
+        }
         let mut state = self.0.write();
         let at =
             state.members.iter().position(|member| member.path == path).filter(|at| *at > 0)?;

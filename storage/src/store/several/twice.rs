@@ -3,12 +3,14 @@
 //! Length and seal do not tell which copy is whole. If a crash came right after a deletion, the
 //! write-ahead log brings back the end of that copy, behind a hole.
 
+use std::ops::Range;
+
 use walrus_types::{Offset, SegmentId};
 
 use crate::{
     planted,
     store::{
-        RemoveError, Store,
+        QuarantineError, QuarantineNote, QuarantineReason, Store,
         segment::{CHUNK_BYTES_MAX, ReadError, Segment},
     },
 };
@@ -17,42 +19,76 @@ use crate::{
 /// those are read in which the start has found damage.
 const READ_MAX: usize = 8;
 
-/// Deletes the worse copy of each.
-pub(super) fn keep_one(first: &Store, second: &Store) -> Result<(), RemoveError> {
+/// What a disk has of a segment.
+struct OnDisk {
+    /// In the order of their offsets. No two of them touch.
+    intact: Vec<Range<Offset>>,
+    is_sealed: bool,
+}
+
+/// Removes the worse copy of each. It goes to the quarantine unless the other one has all its
+/// records.
+pub(super) fn keep_one(first: &Store, second: &Store) -> Result<(), QuarantineError> {
     for (count, id) in second.segments().into_iter().filter(|id| first.has(*id)).enumerate() {
         let is_damaged = |store: &Store| store.shared().damaged.lock().contains(&id);
         let reads = count < READ_MAX || is_damaged(first) || is_damaged(second);
         let reads = reads && !planted::is("copies-not-read");
-        let first_worth = worth(first, id, reads);
-        let second_worth = worth(second, id, reads);
-        let keeps_second = second_worth > first_worth && !planted::is("first-copy-kept");
-        let worse = if keeps_second { first } else { second };
-        worse.prune(id)?;
+        let on_first = OnDisk::on(first, id, reads);
+        let on_second = OnDisk::on(second, id, reads);
+        let is_second_better =
+            on_second.as_ref().map(OnDisk::worth) > on_first.as_ref().map(OnDisk::worth);
+        let (store, worse, better) = if is_second_better && !planted::is("first-copy-kept") {
+            (first, on_first, on_second)
+        } else {
+            (second, on_second, on_first)
+        };
+        let is_covered = better.zip(worse).is_some_and(|(better, worse)| better.covers(&worse));
+        if is_covered || planted::is("second-copy-deleted") {
+            store.prune(id)?;
+        } else {
+            let note = QuarantineNote { reason: QuarantineReason::SecondCopy, is_committed: true };
+            store.quarantine_segments(&[(id, note)])?;
+        }
     }
     Ok(())
 }
 
-/// The number of intact offsets, and whether it is sealed. `None` if it cannot be read.
-fn worth(store: &Store, id: SegmentId, reads: bool) -> Option<(i64, bool)> {
-    let segment = store.segment(id);
-    let extent = segment.load().ok()?;
-    Some((
-        if reads { intact(&segment, extent.end) } else { extent.end.0 - id.base.0 },
-        extent.sealed,
-    ))
+impl OnDisk {
+    /// `None` if it cannot be loaded.
+    fn on(store: &Store, id: SegmentId, reads: bool) -> Option<Self> {
+        let segment = store.segment(id);
+        let extent = segment.load().ok()?;
+        let all = id.base..extent.end;
+        let intact = if reads { intact(&segment, extent.end) } else { vec![all] };
+        Some(Self { intact, is_sealed: extent.sealed })
+    }
+
+    /// The number of intact offsets, and whether it is sealed.
+    fn worth(&self) -> (u64, bool) {
+        (self.intact.iter().map(|range| range.end.since(range.start)).sum(), self.is_sealed)
+    }
+
+    fn covers(&self, other: &Self) -> bool {
+        other.intact.iter().all(|theirs| {
+            self.intact.iter().any(|own| own.start <= theirs.start && theirs.end <= own.end)
+        })
+    }
 }
 
-fn intact(segment: &Segment, end: Offset) -> i64 {
+fn intact(segment: &Segment, end: Offset) -> Vec<Range<Offset>> {
     let mut from = segment.id().base;
-    let mut count = 0;
+    let mut ranges: Vec<Range<Offset>> = Vec::new();
     loop {
         match segment.read(from, end, CHUNK_BYTES_MAX) {
             Ok(chunk) if chunk.total > 0 => {
-                count += chunk.next.0 - from.0;
+                match ranges.last_mut() {
+                    Some(last) if last.end == from => last.end = chunk.next,
+                    Some(_) | None => ranges.push(from..chunk.next),
+                }
                 from = chunk.next;
             }
             Err(ReadError::Damaged { to, .. }) if to > from => from = to,
-            Ok(_) | Err(_) => return count,
+            Ok(_) | Err(_) => return ranges,
         }
     }
 }

@@ -8,3 +8,4 @@ mod healing;
 mod kept;
 mod lagging;
 mod page_cache;
+mod quarantine;
