@@ -17,6 +17,7 @@ mod bucket;
 mod command;
 mod compaction;
 mod cut;
+mod deletions;
 mod diff;
 mod encoding;
 mod epochs;

@@ -63,6 +63,10 @@ pub const OPERATION_REASON_BYTES_MAX: usize = 1 << 10;
 /// After that one epoch applies to all deleted names.
 pub const TOMBSTONES_MAX: usize = 10_000;
 
+/// The id of a deleted topic is kept for at least this many further deletions, and for at most twice
+/// as many. A node that was down for longer puts the topic's files into its quarantine.
+pub const DELETED_TOPICS_KEPT: usize = 25_000;
+
 /// The greatest number of ranges of a partition whose tombstones expire at different times.
 pub const TOMBSTONE_RANGES_MAX: usize = 16;
 

@@ -11,6 +11,7 @@ use walrus_types::{
 
 use crate::{
     bucket::{Bucket, Staged},
+    deletions::Deletions,
     features::{FeatureLevel, Features},
     journal::Journal,
     limits::REPLICAS_MAX,
@@ -48,6 +49,7 @@ pub struct Metadata {
     pub(crate) tombstones: Map<Arc<str>, Epoch>,
     /// The first leader epoch for a new topic whose name has no tombstone.
     pub(crate) epoch_floor: Epoch,
+    pub(crate) deletions: Deletions,
     pub(crate) cluster_configs: Arc<BTreeMap<String, String>>,
     pub(crate) group_configs: Map<String, BTreeMap<String, String>>,
     pub(crate) features: Features,
@@ -78,6 +80,7 @@ impl Default for Metadata {
             partitions: 0,
             tombstones: Map::default(),
             epoch_floor: Epoch::FIRST,
+            deletions: Deletions::default(),
             cluster_configs: Arc::default(),
             group_configs: Map::default(),
             features: Features::default(),

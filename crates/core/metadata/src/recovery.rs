@@ -90,6 +90,7 @@ impl Metadata {
             partitions.insert(id, cut.apply(id, chain));
         }
         new.count_all_open();
+        new.record_skipped(self);
         let names: Vec<_> = survivors.keys().map(|survivor| survivor.node.to_string()).collect();
         let what = format!("recovery from a lost majority with {}", names.join(", "));
         new.journal.push(Entry {

@@ -30,6 +30,7 @@ use walrus_types::{
 use crate::{
     bucket::{Bucket, Inherited, Staged},
     compaction::Compaction,
+    deletions::{self, Deletions},
     encoding::{DecodeError, Versions, whole},
     features::{Feature, FeatureLevel, Features},
     gap::Gap,
@@ -81,7 +82,7 @@ struct CutsImage {
     undeleted: Vec<(TopicId, Undeleted)>,
 }
 
-/// Follows [`CutsImage`], unless it is empty.
+/// Follows [`CutsImage`], unless it is empty. The deletions follow it in the same way.
 type Pins = Vec<(TopicPartition, Pin)>;
 
 /// Why a snapshot was refused.
@@ -196,15 +197,12 @@ impl Metadata {
         let groups: Vec<_> = self.group_configs.iter().collect();
         let links = self.links_image();
         let cuts = self.cuts_image();
-        let pins: Pins =
-            self.partitions().filter_map(|(id, chain)| Some((id, chain.pin()?.clone()))).collect();
-        if cuts != CutsImage::default() || !pins.is_empty() {
+        let after_cuts = self.encode_after_cuts();
+        if cuts != CutsImage::default() || !after_cuts.is_empty() {
             let schemas = self.schemas.image();
             let all = (bucket, leaderships, journal, more, groups, links, schemas, cuts);
             bytes = extended(bytes, &all);
-            if !pins.is_empty() {
-                bytes = extended(bytes, &pins);
-            }
+            bytes.extend(after_cuts);
         } else if self.schemas.revision() > 0 {
             bytes = extended(
                 bytes,
@@ -225,6 +223,20 @@ impl Metadata {
         }
         bytes.extend(batch::crc32c(&bytes).to_le_bytes());
         bytes
+    }
+
+    /// The values that follow [`CutsImage`], without the empty ones at the end.
+    fn encode_after_cuts(&self) -> Vec<u8> {
+        let pins: Pins =
+            self.partitions().filter_map(|(id, chain)| Some((id, chain.pin()?.clone()))).collect();
+        let deletions = self.deletions.image();
+        if deletions != deletions::Image::default() {
+            extended(Vec::new(), &(pins, deletions))
+        } else if !pins.is_empty() {
+            extended(Vec::new(), &pins)
+        } else {
+            Vec::new()
+        }
     }
 
     fn cuts_image(&self) -> CutsImage {
@@ -322,12 +334,14 @@ impl Metadata {
         let (links, rest) = optional(rest)?;
         let (schemas, rest): (schemas::Image, _) = optional(rest)?;
         let (cuts, rest): (CutsImage, _) = optional(rest)?;
-        let pins: Pins = whole(optional(rest)?)?;
+        let (pins, rest): (Pins, _) = optional(rest)?;
+        let deletions = whole(optional(rest)?)?;
         let security = Arc::new(security.with_revoked(revoked));
         let quotas = Arc::new(quotas);
         let bucket = bucket.map(Arc::new);
         let mut state =
             Self { security, quotas, bucket, staged, ..state_of(image, &mut folders.into_iter())? };
+        state.deletions = Deletions::from_image(deletions);
         state.group_configs = groups.into_iter().collect();
         for (number, entry) in journal {
             state.journal.0.insert(number, Arc::new(entry));

@@ -108,6 +108,7 @@ impl Metadata {
             deleted.insert(topic.name.to_string());
         }
         self.bury(Arc::clone(&topic.name), topic.epoch_after());
+        self.record_deletion(id);
         Ok(())
     }
 

@@ -64,6 +64,20 @@ fn a_partition_keeps_the_longest_stretch_that_the_survivors_have() {
 }
 
 #[test]
+fn records_before_the_kept_stretch_count_as_deleted_only_when_the_log_start_moves_on() {
+    let mut metadata = recover(&cluster(), &[[10, 0, 30, 35]]).metadata;
+    assert_eq!(metadata.deleted_before(partition(0)), Some(Offset(2)));
+    let expected = metadata.partition(partition(0)).unwrap().open().key.epoch;
+    let prune = Prune { partition: partition(0), expected, log_start: Offset(21) };
+    fake::apply(&mut metadata, &Command::Prune(vec![prune]));
+    assert_eq!(metadata.deleted_before(partition(0)), Some(Offset(21)));
+
+    fake::apply(&mut metadata, &Command::DeleteTopics(vec![partition(0).topic]));
+    let from_snapshot = Metadata::decode(&metadata.encode()).unwrap();
+    assert!(from_snapshot.is_deletion_recorded(partition(0).topic));
+}
+
+#[test]
 fn the_bucket_fills_a_gap() {
     let mut metadata = cluster();
     let uploaded = BucketChange::Uploaded { segment: segments(&metadata)[1], digest: 7.into() };
