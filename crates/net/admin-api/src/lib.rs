@@ -40,6 +40,7 @@ pub mod playbook;
 pub mod preview;
 pub mod probe;
 pub mod properties;
+pub mod quarantine;
 pub mod queue;
 pub mod rack;
 pub mod raft;

@@ -89,6 +89,14 @@ codes! {
             means "the only `.state` file of a compacted segment was damaged. The partition \
                 continues without its sequence numbers",
             remedy "check the disk. The finding ends after an hour, or when the topic is deleted";
+        RecordsQuarantined = "records_quarantined", "critical, or warning if none is known as committed",
+            means "the node has records that nobody has deleted and that no partition has: its \
+                metadata is older than its disk, or a log was cut while it was down",
+            remedy "`walrusctl quarantine list`, then [recover them](quarantine.md#recover-records)";
+        QuarantineFailing = "quarantine_failing", "warning",
+            means "the node cannot read its quarantine, or cannot copy records there. It then does \
+                not truncate their segment",
+            remedy "make room on the disk, or check it: [a full disk](quarantine.md#disks)";
         PartitionFailing = "partition_failing", "critical",
             means "requests to a partition have kept failing for 10 s. The node cannot open, \
                 read or search it, commit a batch, or load a coordinator. The finding ends at \

@@ -21,6 +21,7 @@ pub mod links;
 mod next_steps;
 mod nodes;
 pub mod probes;
+pub mod quarantine;
 mod quorum;
 mod racks;
 pub mod reported;
