@@ -19,6 +19,7 @@ use walrus_broker::{
     disks::{Disks, device},
     peer::{PeerIdentity, PeerTls, Peers, server},
     peer_node::PeerNode,
+    quarantine::Listing,
     tasks::Tasks,
 };
 use walrus_config::{Config, HostPort};
@@ -114,6 +115,7 @@ pub struct Opened {
     pub raft: MetadataNode,
     /// Its logs of records.
     pub disks: Arc<Disks>,
+    listing: Listing,
     joins: bool,
     /// Whether this start created the cluster.
     founded: bool,
@@ -244,12 +246,15 @@ impl<'a> Startup<'a> {
         let level = self.data_dir.level();
         let storage = identity.storage;
         let has_run = self.data_dir.identity().registered;
-        let disks = spawn_blocking(move || Disks::open(config, dir, storage, level, has_run));
+        let disks = spawn_blocking(move || {
+            let disks = Disks::open(config, dir, storage, level, has_run);
+            disks.map(|disks| (Listing::of(&disks.stores), Arc::new(disks)))
+        });
         let (disks, raft) = tokio::join!(disks, raft);
-        let disks = Arc::new(disks?.context("cannot open the log")?);
+        let (listing, disks) = disks?.context("cannot open the log")?;
         let (raft, group) = raft?;
         self.peer_port.node.register_raft(raft.quorum());
-        Ok(Opened { identity, raft, disks, joins, founded: group.bootstrapped })
+        Ok(Opened { identity, raft, disks, listing, joins, founded: group.bootstrapped })
     }
 
     /// Registers in the cluster. From then on the node receives requests.
@@ -315,6 +320,8 @@ impl<'a> Startup<'a> {
             Err(why) => return Err(why.into()),
         };
         raft.applied(index).await?;
+        let me = ReplicaId { node: identity.node, storage: identity.storage };
+        opened.listing.screen(raft.state(), me).await?;
         publish(raft, identity, &self.addresses.listeners, self.config.published(), waiting)
             .await?;
         self.data_dir.mark_registered()?;

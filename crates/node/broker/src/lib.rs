@@ -9,6 +9,7 @@
 //!  backup       writes to the bucket                     walrus-backup decides
 //!  bucket       opens the bucket and reads from it
 //!  scrub        checks sealed segments
+//!  quarantine   keeps what nobody has deleted            deletion decides
 //!  peer         the peer port and the connections to it
 //!  ask          typed requests to other nodes, for the crates above
 //! ```
@@ -29,6 +30,7 @@ mod confirm;
 pub mod controller;
 pub mod counters;
 pub mod data_dir;
+mod deletion;
 pub mod disk;
 pub mod disks;
 pub mod frames;
@@ -42,6 +44,7 @@ pub mod own_flush;
 pub mod partition;
 pub mod peer;
 pub mod peer_node;
+pub mod quarantine;
 pub mod rack_counters;
 pub mod replica;
 mod retention_stats;

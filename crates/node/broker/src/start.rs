@@ -7,10 +7,10 @@ use walrus_host::spawn_blocking;
 
 use crate::{
     Broker, backup, compaction, confirm,
-    controller::{apply_metadata, broker_cluster, monitor},
+    controller::{apply_metadata, broker_cluster, monitor, removals},
     disks::keeper,
     partition::follower_events::probe,
-    scrub,
+    quarantine, scrub,
     tasks::Tasks,
 };
 
@@ -24,10 +24,11 @@ pub fn start(broker: &Arc<Broker>, tasks: &Tasks) {
     tasks.spawn("compaction", compaction::run(Arc::clone(broker)));
     tasks.spawn("scrubber", scrub::start(Arc::clone(broker)));
     tasks.spawn("disks", keeper::run(Arc::clone(broker)));
+    tasks.spawn("quarantine", quarantine::run(Arc::clone(broker)));
     tasks.spawn("backup", backup::run(Arc::clone(broker)));
     let broker = Arc::clone(broker);
     tasks.spawn("delete leftover files", async move {
-        if let Err(why) = spawn_blocking(move || apply_metadata::sweep(&broker)).await {
+        if let Err(why) = spawn_blocking(move || removals::sweep(&broker)).await {
             warn!(%why, "the search for leftover files on disk was aborted");
         }
     });

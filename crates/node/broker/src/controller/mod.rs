@@ -1,8 +1,8 @@
 //! The background work of a broker, and the controller while this broker leads the metadata quorum.
 //!
-//! [`apply_metadata`] applies metadata changes to partitions and files (a deleted topic, an expired
-//! segment, a changed setting). [`monitor`] checks sizes, ages and retention, and proposes rolls
-//! and deletions. `walrus-controller` and `walrus-metadata` decide.
+//! [`apply_metadata`] applies metadata changes to partitions (a deleted topic, an expired segment,
+//! a changed setting), and [`removals`] to files. [`monitor`] checks sizes, ages and retention, and
+//! proposes rolls and deletions. `walrus-controller` and `walrus-metadata` decide.
 //!
 //! ```text
 //!  every broker        heartbeat ─────────> state ── Watch ──┐
@@ -23,6 +23,7 @@ pub(crate) mod fake;
 pub(crate) mod heartbeat;
 pub mod messages;
 pub mod monitor;
+pub(crate) mod removals;
 pub mod repair;
 pub(crate) mod rolls;
 mod seal;

@@ -19,7 +19,7 @@ use walrus_types::{
 };
 
 use crate::{
-    Broker, INTERNAL_TOPICS, TopicView, clock, controller::apply_metadata, gc, node_events,
+    Broker, INTERNAL_TOPICS, TopicView, clock, controller::removals, gc, node_events,
     partition::Partition, retention_stats::RetentionPass, topic_config,
 };
 
@@ -95,7 +95,7 @@ async fn look(broker: &Arc<Broker>) {
     }
     let again = Arc::clone(broker);
     let looked = spawn_blocking(move || {
-        apply_metadata::remove_leftovers(&again);
+        removals::remove_leftovers(&again);
         gc::spare(&again);
         if let Err(why) = again.time.save(clock::SAVE_EVERY_MS) {
             warn!(%why, "cannot save the clock file; after a restart this node may not detect a wrong clock");

@@ -12,7 +12,7 @@ use walrus_metadata::{Feature, Metadata};
 use walrus_types::ReplicaId;
 
 use super::{
-    DiskError, Disks, Locks,
+    DiskError, Disks, Locks, has_empty_quarantine,
     list::{Entry, absolute},
     lost::only_replicas,
     open::delete,
@@ -81,7 +81,11 @@ impl Disks {
                     .hint("drain it, or replace the node"))
             }
             (DiskChange::Remove, Some(member)) => {
-                if !member.drains || member.store.segment_count() != Some(0) {
+                let store = &member.store;
+                if !member.drains
+                    || store.segment_count() != Some(0)
+                    || !has_empty_quarantine(store)
+                {
                     return Err(refused(format!("{name} is not drained"))
                         .hint(format!("walrusctl disk drain {node} PATH")));
                 }

@@ -12,14 +12,14 @@ use walrus_metadata::{Feature, Segment as Link};
 use walrus_replication::RollReason;
 use walrus_storage::{
     segment::Segment,
-    store::{Member, MoveError, Moved},
+    store::{Member, MoveError, Moved, QuarantineError},
 };
 use walrus_types::{NodeId, ReplicaId, SegmentId};
 
 use super::lost::link;
 use crate::{
     Broker,
-    controller::apply_metadata::is_upcoming,
+    deletion::{Occasion, is_upcoming},
     rpc::{self, NodeRequest},
 };
 
@@ -235,7 +235,21 @@ fn drain(broker: &Broker, disk: &Member) -> Option<String> {
             broker.disks.set_problem(&disk.path, problem.clone());
         }
     }
-    problem
+    problem.or_else(|| {
+        let why = take_quarantine_away(broker, disk, &goes_on).err()?;
+        Some(format!("its quarantine cannot be moved: {why}"))
+    })
+}
+
+fn take_quarantine_away(
+    broker: &Broker,
+    disk: &Member,
+    goes_on: &dyn Fn() -> bool,
+) -> Result<(), QuarantineError> {
+    for entry in disk.store.quarantined()?.iter().take_while(|_| goes_on()) {
+        broker.store.move_quarantined(entry, disk)?;
+    }
+    Ok(())
 }
 
 fn take_away(broker: &Broker, id: SegmentId, goes_on: &dyn Fn() -> bool) -> Result<(), MoveError> {
@@ -258,10 +272,8 @@ fn take_away(broker: &Broker, id: SegmentId, goes_on: &dyn Fn() -> bool) -> Resu
                     .partitions()
                     .loaded(id.partition)
                     .is_some_and(|partition| partition.marks().epoch == id.epoch);
-            if let Some(_removal) = broker.replicas.begin_removal(id)
-                && !is_needed
-            {
-                broker.store.prune(id)?;
+            if !is_needed {
+                broker.replicas.remove_files(id, Occasion::Released, None);
             }
             return Ok(());
         }

@@ -28,7 +28,7 @@ use walrus_config::Config;
 use walrus_host::fs::File;
 use walrus_storage::{
     segment::StoreFailed,
-    store::{Member, StoreConfig, Stores},
+    store::{Member, Store, StoreConfig, Stores},
 };
 
 use self::list::List;
@@ -168,6 +168,10 @@ impl Disks {
     }
 }
 
+fn has_empty_quarantine(store: &Store) -> bool {
+    store.quarantined().is_ok_and(|entries| entries.is_empty())
+}
+
 fn view(path: &Path, member: Option<&Member>, problem: Option<&String>) -> NodeDisk {
     let disk = NodeDisk {
         path: path.display().to_string(),
@@ -185,7 +189,9 @@ fn view(path: &Path, member: Option<&Member>, problem: Option<&String>) -> NodeD
     NodeDisk {
         state: match (drains, segments) {
             _ if failed.is_some() => DiskState::Failed,
-            (true, Some(0)) if stats.handles == 0 => DiskState::Drained,
+            (true, Some(0)) if stats.handles == 0 && has_empty_quarantine(store) => {
+                DiskState::Drained
+            }
             (true, _) => DiskState::Draining,
             (false, _) if stats.disk_full => DiskState::Full,
             (false, _) => DiskState::Online,

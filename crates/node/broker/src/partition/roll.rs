@@ -252,7 +252,15 @@ pub async fn settle(broker: &Arc<Broker>, partition: &Arc<Partition>, expected: 
         }
         // No append waits for these files. An empty segment has none.
         if end > sealed.id().base && !chain.is_reopened_since(epoch) {
-            spawn_blocking(move || seal_files(&sealed, producers.encode(), end));
+            let replicas = Arc::clone(&broker.replicas);
+            spawn_blocking(move || {
+                let has_tail = !sealed.end().is_ok_and(|own| own <= end);
+                if has_tail && replicas.save_tail(sealed.id()).is_err() {
+                    replicas.finish_soon(sealed.id());
+                } else {
+                    seal_files(&sealed, producers.encode(), end);
+                }
+            });
         }
     }
     true

@@ -3,7 +3,8 @@
 //!
 //! None of this is urgent, and a restart finds unfinished segments again:
 //! [`Replicas::finish_all_sealed`] compares the chains with this disk. Nothing is truncated
-//! before the `Roll` is applied, because until then another end may be decided.
+//! before the `Roll` is applied, because until then another end may be decided, nor before
+//! `surplus.rs` has saved the tail.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,6 +32,8 @@ use super::{
 
 /// Pause before a busy store is tried again.
 const BUSY_PAUSE: Duration = Duration::from_millis(10);
+/// Pause before a tail is copied again that the quarantine had no room for.
+const SAVE_PAUSE: Duration = Duration::from_secs(5);
 /// The first pause after a failed copy; it doubles after each failure.
 const PULL_PAUSE_MIN: Duration = Duration::from_millis(50);
 /// The longest pause after a failed copy.
@@ -226,10 +229,24 @@ impl Replicas {
         }
     }
 
-    async fn cut(&self, replica: &Arc<Replica>, end: Offset) {
+    async fn cut(self: &Arc<Self>, replica: &Arc<Replica>, end: Offset) {
+        // No later step may run until this has succeeded, because the seal truncates too.
+        loop {
+            let turn = self.jobs.turn().await;
+            let replicas = Arc::clone(self);
+            let id = replica.id();
+            if matches!(blocking(move || replicas.save_tail(id)).await, Ok(Ok(()))) {
+                break;
+            }
+            drop(turn);
+            tokio::time::sleep(SAVE_PAUSE).await;
+            if replica.is_closed() {
+                return;
+            }
+        }
         let segment = Arc::clone(replica.segment());
         walrus_types::rare::Branch::SealTruncates.reached();
-        info!(segment = %replica.id(), %end, "truncating records that were never committed");
+        info!(segment = %replica.id(), %end, "truncating records beyond the seal");
         self.metrics.cut();
         self.store_until_done(replica, "truncate", move || {
             segment

@@ -7,14 +7,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tracing::{info, warn};
+use tracing::info;
 use walrus_metadata::{Chain, Gap, Sealed};
 use walrus_replication::{DividedTransaction, ProducerTable};
 use walrus_storage::store::Loss;
 use walrus_types::{Offset, SegmentId, TopicPartition, batch};
 
 use super::{Replicas, copy::OpenReplica, jobs::blocking, segment::Replica, table::feed};
-use crate::peer::PeerError;
+use crate::{deletion::Occasion, peer::PeerError};
 
 /// What a node has of a segment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -108,17 +108,14 @@ impl Replicas {
         Ok(())
     }
 
-    /// Deletes the files that this broker has from before their segments got a gap. They have the
-    /// same names as the filled ones, and other records. Blocks on the disk, so that nothing is
-    /// served from them.
+    /// Removes the files that this broker has from before their segments got a gap. They have the
+    /// same names as the filled ones, and other records, which go to the quarantine. Blocks on the
+    /// disk, so that nothing is served from them.
     pub(super) fn remove_given_up(&self) {
         for (id, chain) in self.state().partitions() {
             let given_up = chain.gaps().iter().filter(|(key, _)| !chain.is_member(**key, self.me));
             for (key, _) in given_up {
-                let segment = key.of(id);
-                if let Err(why) = self.store.prune(segment) {
-                    warn!(%segment, %why, "cannot remove a segment that was given up; will retry");
-                }
+                self.remove_files(key.of(id), Occasion::Found, None);
             }
         }
     }

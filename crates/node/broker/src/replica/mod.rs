@@ -6,6 +6,7 @@
 //!  metadata    ── end.rs    ──> truncate, copy, finish: a sealed segment
 //!                 gap.rs    ──> batches for the offsets that an operator has given up
 //!             unconfirmed.rs ─> copies from before a forced seal, until they count
+//!               surplus.rs  ──> records that the log does not have, to the quarantine
 //!  other brokers ─ read.rs  ──> batches and producer state for other replicas
 //!                 copy.rs   ──> missing records from other replicas
 //!  controller  ── repair.rs ──> copies of sealed segments, to become a replica
@@ -38,6 +39,7 @@ mod repair;
 mod revision;
 mod scrub;
 mod segment;
+mod surplus;
 pub(crate) mod table;
 mod unconfirmed;
 
@@ -112,6 +114,7 @@ pub struct Replicas {
     rebuild_warned_at: Mutex<Option<tokio::time::Instant>>,
     /// Copies of sealed segments that the controller requested.
     repairs: RepairCopies,
+    unsaved: surplus::Unsaved,
     jobs: Jobs,
     /// The metadata at the start, until [`Replicas::catch_up`].
     opened_with: Mutex<Option<Arc<Metadata>>>,
@@ -141,6 +144,7 @@ impl Replicas {
             next_tables: Mutex::default(),
             rebuild_warned_at: Mutex::default(),
             repairs: RepairCopies::default(),
+            unsaved: surplus::Unsaved::default(),
             jobs: Jobs::start(),
             opened_with: Mutex::default(),
         });

@@ -197,6 +197,8 @@ impl Replicas {
     async fn make_whole(self: &Arc<Self>, order: &RepairOrder) -> Result<Whole, PeerError> {
         let id = order.segment;
         let began = Instant::now();
+        let replicas = Arc::clone(self);
+        blocking(move || replicas.clear_for_copy(id)).await?.map_err(PeerError::failed)?;
         // Before the metadata is read: if the segment is deleted afterwards, this handle becomes
         // invalid and nothing more is written.
         let segment = self.ready(id).await?;

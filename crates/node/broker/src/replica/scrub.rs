@@ -185,6 +185,12 @@ impl Replicas {
                 refusals.push(format!("{source}: {why}"));
                 continue;
             }
+            if left == [whole(id, extent)]
+                && let Err(why) = self.save_before_overwrite(id).await
+            {
+                refusals.push(format!("its records cannot be put into the quarantine: {why}"));
+                break;
+            }
             let mut copied = Ok(());
             for part in &left {
                 // Each part may be intact on another replica.

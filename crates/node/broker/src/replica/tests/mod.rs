@@ -7,4 +7,5 @@ mod leaders;
 mod repairs;
 mod seal_copies;
 mod states;
+mod surplus;
 mod world;
