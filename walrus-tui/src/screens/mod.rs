@@ -20,6 +20,7 @@ mod panels;
 mod partition;
 mod partitions;
 mod playbooks;
+mod quarantine;
 mod racks;
 mod raft;
 mod records;

@@ -54,6 +54,7 @@ pub(super) fn page<'a>(app: &'a App, snapshot: &'a Snapshot) -> Page<'a> {
     let mut page = vec![nodes.into()];
     page.extend(disks(app, snapshot).map(Into::into));
     page.extend(wal_files(app, snapshot).map(|panel| panel.rank(1).into()));
+    page.extend(super::quarantine::panel(app, snapshot).map(Into::into));
     page.push(flushes(app, snapshot).rank(2).into());
     page
 }
@@ -140,6 +141,9 @@ fn node(row: &NodeRow<'_>) -> Vec<Cell> {
         }
         Some(vitals) if vitals.store.disk_full => (Level::Error, "DISK FULL"),
         Some(_) if scrub.is_some_and(|scrub| scrub.damaged > 0) => (Level::Error, "DAMAGED"),
+        Some(_) if store.quarantine.is_some_and(|view| view.entries > 0) => {
+            (Level::Warn, "quarantine")
+        }
         Some(_) if is_slow => (Level::Warn, "slow"),
         Some(_) if scrub.is_some_and(|scrub| scrub.due_bytes > 0) => (Level::Info, "scrubbing"),
         Some(_) => (Level::Info, "ok"),

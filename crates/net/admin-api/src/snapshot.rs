@@ -19,6 +19,7 @@ use crate::{
     kind,
     node::{Addresses, Node},
     operation::Operation,
+    quarantine::QuarantineView,
     scrub::ScrubView,
     transaction::TransactionsView,
     usage::Latencies,
@@ -504,6 +505,9 @@ pub struct StoreView {
     /// Missing if the node is too old to report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scrub: Option<ScrubView>,
+    /// Missing if the node is too old to have one, or cannot read it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub quarantine: Option<QuarantineView>,
 }
 
 /// How a node writes, and what its appends wait for at this moment.

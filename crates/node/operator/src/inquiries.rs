@@ -47,6 +47,7 @@ use crate::{
     },
     obstacles::{self, GetObstacles, Obstacles},
     probes::target::{self, Arrival, Describe, Description, GetArrival, Read, WriteAndRead},
+    quarantine::{self, QuarantineQuestion},
     rejections::{self, GetRejections},
     topics::{self, DescribeTopics},
     unavailable::Unavailable,
@@ -89,6 +90,9 @@ pub async fn answer(operator: &Arc<Operator>, request: &[u8]) -> Reply {
     }
     if let Ok(question) = Service::Vitals.decode::<LinkQuestion>(request) {
         return walrus_links::questions::answer(&operator.links, question).await;
+    }
+    if let Ok(question) = Service::Vitals.decode::<QuarantineQuestion>(request) {
+        return quarantine::answer(&operator.broker, question).await;
     }
     cuts::questions::answer(operator, request).await
 }

@@ -14,6 +14,7 @@
 //!  notes ───────── what operators add to the journal
 //!  operations ──── plans, drains and rollovers
 //!  cuts ────────── what a cut of a log affects; gives up lost segments
+//!  quarantine ──── lists, reads and discards what nodes have set aside
 //!  definition ──── settings, and all else that operators have configured
 //!  edits ───────── changes of that, with plans that know the data
 //!  impact ──────── what stops without some nodes
@@ -54,6 +55,7 @@ pub mod operations;
 mod operator;
 mod probe_results;
 mod probes;
+pub mod quarantine;
 mod reach;
 mod refusals;
 pub mod registry;

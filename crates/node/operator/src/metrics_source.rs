@@ -94,6 +94,7 @@ fn read(operator: &Operator) -> NodeFacts {
         direct: Some(stats.direct),
         read_ahead_bytes: Some(stats.read_ahead_bytes),
         scrub: Some(operator.broker.scrubs.view()),
+        quarantine: walrus_broker::quarantine::view(&operator.broker).ok(),
         failing_partitions: Some(operator.broker.failing_partitions().len() as u64),
         bucket: operator.broker.bucket.view(),
         throttled: operator

@@ -11,7 +11,7 @@ use walrus_admin_api::{
     },
     usage::Latencies,
 };
-use walrus_broker::{disk, gc};
+use walrus_broker::{disk, gc, quarantine};
 use walrus_host::{
     PerProcess,
     process::{self, ProcessFacts},
@@ -64,6 +64,7 @@ pub fn of_self(operator: &Operator) -> NodeStats {
             pruned_holders: count(stats.deletions.held.iter().map(holders).sum()),
             writes: Some(writes(operator, &stats)),
             scrub: Some(operator.broker.scrubs.view()),
+            quarantine: quarantine::view(&operator.broker).ok(),
         },
         gc: Some(gc::view(&operator.broker, &stats.deletions, &metadata)),
         disk: disk::space(&operator.broker).map(of_disk),

@@ -63,6 +63,7 @@ impl Simulated {
                 pruned_holders: u64::from(at == 1) * 3,
                 writes: Some(WritesView { cores: 8, ..WritesView::default() }),
                 scrub: Some(ScrubView { checked_bytes: stored / 4, ..ScrubView::default() }),
+                quarantine: None,
             },
             gc: Some(self.gc(at)),
             transactions: Some(transactions(leads)),

@@ -11,6 +11,7 @@
 //! | `topics.rs`, `groups.rs`, `clients.rs` | `/v1/topics`, `/v1/groups`, `/v1/clients`, `/v1/rejections` |
 //! | `transactions.rs` | `/v1/transactions`, and the abort of hanging ones |
 //! | `disks.rs`, `links.rs`, `schemas.rs` | `/v1/disks`, `/v1/links`, `/v1/schemas` |
+//! | `quarantine.rs` | `/v1/quarantine` |
 //! | `bucket.rs` | `/v1/bucket` and its tasks |
 //! | `operations.rs` | `/v1/plans`, `/v1/operations` |
 //! | `edits.rs` | `/v1/definition`, `/v1/settings`, `/v1/edits`, `/v1/impact` |
@@ -40,6 +41,7 @@ mod openapi;
 mod operations;
 mod partitions;
 mod playbooks;
+mod quarantine;
 mod raft;
 mod revocations;
 mod rules;
@@ -268,6 +270,26 @@ routes! {
         "Adds, drains or removes a disk of a node"
         .takes::<api::disk::DiskRequest>()
         .returns::<api::disk::DiskChanged>()
+    }
+    GET "/v1/quarantine" Viewer quarantine::list {
+        "The entries in the quarantine of each node, in pages"
+        .query(text("node", "only this node"))
+        .query(text("after", "the `next` of that node's previous page"))
+        .returns::<api::quarantine::QuarantineList>()
+    }
+    // No ACL protects these records, because their topic may be unknown.
+    GET "/v1/quarantine/batches" Admin quarantine::batches {
+        "The intact record batches of an entry of the quarantine, in pages"
+        .query(text("node", "the node that has the entry; required"))
+        .query(text("entry", "the `id` of the entry; required"))
+        .query(number("position", VERSION, "from the `next` of the previous page"))
+        .query(number("offset", VERSION, "from the `next` of the previous page"))
+        .returns::<api::quarantine::QuarantineBatches>()
+    }
+    POST "/v1/quarantine/discard" Admin quarantine::discard {
+        "Deletes entries of a node's quarantine for good"
+        .takes::<api::quarantine::DiscardRequest>()
+        .returns::<api::quarantine::Discarded>()
     }
     GET "/v1/links" Viewer links::list {
         "Each link with its topics, groups and findings"

@@ -1,8 +1,8 @@
 //! The state of the node's parts, for a scrape.
 
 use walrus_admin_api::{
-    bucket::BucketView, compaction::CompactionView, health::ClusterHealth, scrub::ScrubView,
-    transaction::TransactionsView, usage::Flow,
+    bucket::BucketView, compaction::CompactionView, health::ClusterHealth,
+    quarantine::QuarantineView, scrub::ScrubView, transaction::TransactionsView, usage::Flow,
 };
 use walrus_frontend::net::tally::Times;
 use walrus_storage::{
@@ -88,6 +88,7 @@ pub struct NodeFacts {
     pub direct: Option<DirectStats>,
     pub read_ahead_bytes: Option<u64>,
     pub scrub: Option<ScrubView>,
+    pub quarantine: Option<QuarantineView>,
     pub failing_partitions: Option<u64>,
     pub bucket: Option<BucketView>,
     /// How often each quota was exceeded, by its name.

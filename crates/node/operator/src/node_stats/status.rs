@@ -131,6 +131,7 @@ fn findings(operator: &Operator) -> Vec<Finding> {
         all.push(finding.next(users::LOGIN_OFF_NEXT));
     }
     all.extend(crate::disks::findings(broker));
+    all.extend(crate::quarantine::findings(broker));
     all.extend(crate::schemas::usage::findings(operator));
     all.extend(crate::links::status::findings(operator));
     // Without the quorum nobody fences the nodes that have stopped.

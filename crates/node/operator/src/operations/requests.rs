@@ -173,7 +173,10 @@ async fn judge(
     let gaps = planner.inquire(operator, &look).await?;
     let blocked = &operator.broker.controller.unsafe_plans();
     let known = Known { facts: look.facts(), clients, blocked };
-    let judged = kinds::judge(known, planner.as_ref())?;
+    let mut judged = kinds::judge(known, planner.as_ref())?;
+    if let Wanted::Remove { node } = wanted {
+        judged.warnings.extend(crate::quarantine::removal_warning(operator, *node));
+    }
     Ok((look, judged, gaps))
 }
 

@@ -242,6 +242,21 @@ pub(super) const STORAGE: &[Family] = &[
         |node, out| out.known(node.facts.scrub.map(|scrub| scrub.damaged)),
     ),
     Family::gauge(
+        "walrus_quarantine_entries",
+        "Entries in this node's quarantine that wait for an operator",
+        |node, out| out.known(node.facts.quarantine.map(|view| view.entries)),
+    ),
+    Family::gauge(
+        "walrus_quarantine_committed_entries",
+        "Those of these entries that have committed records",
+        |node, out| out.known(node.facts.quarantine.map(|view| view.committed_entries)),
+    ),
+    Family::gauge(
+        "walrus_quarantine_bytes",
+        "Size of the quarantine, with the uncommitted tails that expire by themselves",
+        |node, out| out.known(node.facts.quarantine.map(|view| view.bytes + view.expiring_bytes)),
+    ),
+    Family::gauge(
         "walrus_partitions_failing",
         "Partitions whose requests have failed on this node for 10 seconds; counts up to 100",
         |node, out| out.known(node.facts.failing_partitions),
