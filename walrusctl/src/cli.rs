@@ -21,6 +21,7 @@ mod order;
 mod playbook;
 mod playbook_run;
 mod produce;
+mod quarantine;
 mod raft;
 mod restart;
 mod schema;
@@ -59,6 +60,7 @@ pub use self::{
     playbook::{Chosen, Playbook},
     playbook_run::PlaybookRun,
     produce::Produce,
+    quarantine::{Entries, Quarantine, Recover},
     raft::Raft,
     restart::{Impact, Restart},
     schema::{Schema, SchemaFile, SchemaImport, Versioned},
@@ -446,6 +448,11 @@ Examples:
     Disk {
         #[command(subcommand)]
         verb: Disk,
+    },
+    /// List, inspect, recover and discard records that nodes have set aside instead of deleting them
+    Quarantine {
+        #[command(subcommand)]
+        verb: Quarantine,
     },
     /// Show segment deletion and compaction: done, pending, blocked
     Gc {

@@ -34,6 +34,7 @@ pub(crate) mod playbook_run;
 mod playbook_runs;
 mod playbook_sim;
 mod produce;
+mod quarantine;
 mod quota;
 mod raft;
 mod rejections;
@@ -98,6 +99,7 @@ pub async fn run(command: Command, client: &Client, console: &Console) -> Result
         Command::Link { verb } => Box::pin(link::run(verb, client, console)).await,
         Command::Schema { verb } => Box::pin(schema::run(verb, client, console)).await,
         Command::Disk { verb } => disk::run(client, console, verb).await,
+        Command::Quarantine { verb } => Box::pin(quarantine::run(verb, client, console)).await,
         Command::Gc { verb: Gc::Status } => gc::status(client, console).await,
         Command::Gc { verb: Gc::Resume { node, consent } } => {
             gc::resume(client, console, node, &consent).await
