@@ -38,6 +38,7 @@ mod lost_disk;
 mod open_files;
 mod order;
 mod pins;
+mod quarantine;
 mod quotas;
 mod rack_traffic;
 mod reads;
