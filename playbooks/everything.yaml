@@ -15,8 +15,7 @@ cluster:
   racks: [a, b, c]
   settings:
     storage.wal-ring-bytes: 64MiB
-    # By themselves, nodes use these three only under a heavy load or on a large machine.
-    storage.keep-log-files: always
+    # By themselves, nodes use these two only under a heavy load or on a large machine.
     raft.replication-connections: 2
     compaction.threads: 2
     segments.check-ms: 500

@@ -11,7 +11,7 @@ use std::{
 use anyhow::{Result, ensure};
 use walrus_testing::{process, wait::eventually};
 
-use crate::{cluster::Cluster, command};
+use crate::cluster::Cluster;
 
 /// A segment file: its partition's directory, base and epoch.
 pub type Segment = (PathBuf, u64, u32);
@@ -62,18 +62,12 @@ fn user_data(cluster: &Cluster, id: i32) -> PathBuf {
     cluster.node(id).data_dir().join(format!("node_{id}")).join("user_data")
 }
 
-/// What is in a node's copy of a segment, with the batches that it has in kept files.
+/// What is in a node's copy of a segment.
 ///
 /// # Errors
-/// When it has none, or when it has batches in kept files and is damaged.
+/// When it has none.
 pub fn content(cluster: &Cluster, id: i32, segment: &Segment) -> Result<Vec<u8>> {
-    let log = path(cluster, id, segment);
-    if !log.with_extension("log.extents").try_exists()? {
-        return Ok(fs::read(log)?);
-    }
-    let exported = process::run(command("walrusd")?.args(["storage", "export"]).arg(&log))?;
-    ensure!(exported.status == 0, "{}", exported.err);
-    Ok(exported.out_bytes)
+    Ok(fs::read(path(cluster, id, segment))?)
 }
 
 /// The file of a node's copy of a segment.

@@ -9,7 +9,6 @@ use walrus_admin_api::{
     ApiError, Code,
     features::{ClusterFeatures, FinishRequest, NodeFeatures},
 };
-use walrus_broker::kept_files;
 use walrus_metadata::{
     Command, ConfigResource, Feature, FeatureLevel, Metadata, Node, NodeState, Reply, SetConfigs,
     features::CONFIG,
@@ -50,10 +49,6 @@ pub async fn follow(operator: &Operator, data_dir: &mut DataDir) -> String {
         }
         if level.knows(Feature::DirectWrites) && operator.broker.config.storage.direct_writes {
             operator.broker.store.set_direct_writes(DirectWrites::WhenCheaper);
-        }
-        // Every version opens the data directory before its further disks, so these are safe too.
-        if level.knows(Feature::KeptFiles) {
-            kept_files::allow(&operator.broker);
         }
         if views.wait_for(|view| view.features().level() > level).await.is_err() {
             // The metadata log has failed. Another task reports this.

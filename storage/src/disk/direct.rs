@@ -66,11 +66,6 @@ impl GroupWriter for DirectWriter {
         Ok(())
     }
 
-    fn replace_file(&mut self, file: usize, path: &Path) -> io::Result<()> {
-        self.files[file] = open(path)?;
-        Ok(())
-    }
-
     fn submit(
         &mut self,
         ticket: u64,

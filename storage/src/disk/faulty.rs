@@ -225,14 +225,6 @@ impl DiskFile for FaultyFile {
         self.file.begin_flush(at, bytes);
     }
 
-    fn begin_read(&self, at: u64, bytes: u64) {
-        self.file.begin_read(at, bytes);
-    }
-
-    fn never_read_ahead(&self) {
-        self.file.never_read_ahead();
-    }
-
     fn sync(&self) -> io::Result<()> {
         self.faults.delay();
         self.file.sync()
@@ -272,10 +264,6 @@ struct Held {
 impl GroupWriter for FaultyWriter {
     fn add_file(&mut self, path: &Path) -> io::Result<()> {
         self.writer.add_file(path)
-    }
-
-    fn replace_file(&mut self, file: usize, path: &Path) -> io::Result<()> {
-        self.writer.replace_file(file, path)
     }
 
     fn submit(

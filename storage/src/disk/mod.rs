@@ -171,6 +171,12 @@ pub trait Disk: fmt::Debug + Send + Sync + 'static {
     /// # Errors
     /// When the files cannot be opened for durable writes.
     fn group_writer(&self, files: &[PathBuf], depth: usize) -> io::Result<Box<dyn GroupWriter>>;
+
+    /// Whether changes stay in memory, as those of an [`UntouchedDisk`] do. A store on such a disk
+    /// reads the files of an older version where they are, because their copies would not fit.
+    fn is_untouched(&self) -> bool {
+        false
+    }
 }
 
 /// One open file. Offsets and lengths are in bytes.
@@ -206,10 +212,12 @@ pub trait DiskFile: fmt::Debug + Send + Sync + 'static {
     /// is a hint; errors are reported by the flush.
     fn begin_flush(&self, _at: u64, _bytes: u64) {}
 
-    /// Starts to read these bytes into the page cache. This is a hint.
+    /// Never called.
+    #[deprecated(since = "0.5.0", note = "only kept files needed this hint")]
     fn begin_read(&self, _at: u64, _bytes: u64) {}
 
-    /// Makes reads through this handle bring only their own pages into the cache. This is a hint.
+    /// Never called.
+    #[deprecated(since = "0.5.0", note = "only kept files needed this hint")]
     fn never_read_ahead(&self) {}
 
     /// Makes the file's bytes and length durable.
@@ -260,11 +268,11 @@ pub trait GroupWriter: fmt::Debug + Send {
     /// When the file cannot be opened for durable writes.
     fn add_file(&mut self, path: &Path) -> io::Result<()>;
 
-    /// Opens a file that [`Disk::fill`] created in place of file number `file`, which has no write
-    /// in flight.
+    /// Never called.
     ///
     /// # Errors
-    /// When the file cannot be opened for durable writes; the number keeps its old file then.
+    /// `Unsupported`.
+    #[deprecated(since = "0.5.0", note = "the log writes only to the files of its ring")]
     fn replace_file(&mut self, _file: usize, _path: &Path) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }

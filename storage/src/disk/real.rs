@@ -6,7 +6,6 @@
 use std::{
     fs::{self, File, OpenOptions},
     io,
-    num::NonZero,
     os::{
         fd::{AsFd as _, BorrowedFd},
         unix::fs::{FileExt as _, OpenOptionsExt as _},
@@ -19,10 +18,7 @@ use std::{
 };
 
 use rustix::{
-    fs::{
-        Advice, FallocateFlags, IFlags, fadvise, fallocate, fdatasync, ioctl_getflags,
-        ioctl_setflags, statvfs,
-    },
+    fs::{FallocateFlags, IFlags, fallocate, fdatasync, ioctl_getflags, ioctl_setflags, statvfs},
     io::{Errno, ReadWriteFlags, preadv2, pwritev2},
 };
 
@@ -276,17 +272,6 @@ impl DiskFile for RealFile {
 
     fn begin_flush(&self, at: u64, bytes: u64) {
         writeback::begin(self.file.as_fd(), at, bytes);
-    }
-
-    fn begin_read(&self, at: u64, bytes: u64) {
-        // No length would mean the rest of the file.
-        if let Some(bytes) = NonZero::new(bytes) {
-            let _only_a_hint = fadvise(&self.file, at, Some(bytes), Advice::WillNeed);
-        }
-    }
-
-    fn never_read_ahead(&self) {
-        let _only_a_hint = fadvise(&self.file, 0, None, Advice::Random);
     }
 
     fn sync(&self) -> io::Result<()> {

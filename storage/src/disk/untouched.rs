@@ -188,6 +188,10 @@ impl Disk for UntouchedDisk {
         let files = files.to_vec();
         Ok(Box::new(Writer { disk, files, written: Vec::new(), wake_flag: Arc::default() }))
     }
+
+    fn is_untouched(&self) -> bool {
+        true
+    }
 }
 
 impl ChangedFile {
@@ -271,11 +275,6 @@ struct Writer {
 impl GroupWriter for Writer {
     fn add_file(&mut self, path: &Path) -> io::Result<()> {
         self.files.push(path.to_path_buf());
-        Ok(())
-    }
-
-    fn replace_file(&mut self, file: usize, path: &Path) -> io::Result<()> {
-        self.files[file] = path.to_path_buf();
         Ok(())
     }
 

@@ -159,7 +159,7 @@ impl UringWriter {
         let request = lent.request(&self.files[lent.file]);
         // SAFETY: the buffer stays in `self.lent` until its completion is seen: only `take`
         // removes it, and `drop` waits for all or leaks them. Its memory does not move when the
-        // `Lent` does. The file is neither replaced nor closed before the completion.
+        // `Lent` does. The file is never closed before `self` is dropped, which happens after.
         unsafe { self.ring.push(&request) }
     }
 
@@ -209,12 +209,6 @@ impl UringWriter {
 impl GroupWriter for UringWriter {
     fn add_file(&mut self, path: &Path) -> io::Result<()> {
         self.files.push(direct::open(path)?);
-        Ok(())
-    }
-
-    fn replace_file(&mut self, file: usize, path: &Path) -> io::Result<()> {
-        assert!(self.lent.iter().all(|lent| lent.file != file), "file {file} is being written");
-        self.files[file] = direct::open(path)?;
         Ok(())
     }
 

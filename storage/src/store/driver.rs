@@ -1,12 +1,11 @@
 //! Drives a store without threads, step by step, for the seeded simulation.
 
-use std::{io, sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use super::{
     Store,
     direct::DirectWriter,
     finish_writing,
-    kept::Reclaimer,
     segment::StoreFailed,
     shared::Shared,
     thread::refresh_reserve,
@@ -20,7 +19,6 @@ use crate::wal::{Wal, WalDriver, WalStep};
 pub struct StoreDriver {
     writer: Writer,
     direct: DirectWriter,
-    reclaimer: Reclaimer,
     wal: InlineWal,
     checkpoint: Option<Checkpoint>,
     _end: End,
@@ -52,8 +50,7 @@ impl StoreDriver {
     pub(super) fn new(writer: Writer, wal: WalDriver) -> Self {
         let end = End(Arc::clone(writer.shared()));
         let direct = DirectWriter::new(Arc::clone(writer.shared()));
-        let reclaimer = Reclaimer::new(Arc::clone(writer.shared()));
-        Self { writer, direct, reclaimer, wal: InlineWal(wal), checkpoint: None, _end: end }
+        Self { writer, direct, wal: InlineWal(wal), checkpoint: None, _end: end }
     }
 
     /// Lets the WAL or a direct write take its next step; returns whether there was one.
@@ -74,25 +71,6 @@ impl StoreDriver {
     /// Erases a few pages of the WAL after a deletion; returns whether it could.
     pub fn erase_wal(&mut self) -> bool {
         self.wal.0.erase()
-    }
-
-    /// Has the next turn of the WAL written to a kept file, if the disk has room for one.
-    pub fn offer_kept_file(&mut self) {
-        self.writer.offer_kept_file();
-    }
-
-    /// Makes the WAL move to its next file with the next group or mark that may.
-    pub fn end_turn(&mut self) {
-        self.writer.shared().wal.end_turn();
-    }
-
-    /// Takes the next step of cleaning, copying out or deleting kept files, and returns whether there
-    /// was one. No deleted batch waits for its time here.
-    ///
-    /// # Errors
-    /// The error of the disk. The store goes on, and a later step tries again.
-    pub fn reclaim(&mut self) -> io::Result<bool> {
-        Ok(self.reclaimer.step(Duration::MAX)?.is_some())
     }
 
     /// Writes everything that is durable in the WAL to the segment files.

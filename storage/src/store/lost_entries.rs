@@ -32,9 +32,18 @@ pub(super) fn note(disk: &dyn Disk, dir: &Path, wal: &WalOpened, below: Lsn) -> 
     Ok(has_lost)
 }
 
-fn create(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+pub(super) fn create(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     disk.open(&dir.join(NAME), OpenMode::Create)?.sync()?;
     disk.sync_dir(dir)
+}
+
+/// Whether the store in `dir` has the file.
+pub(super) fn exists(disk: &dyn Disk, dir: &Path) -> io::Result<bool> {
+    match disk.open(&dir.join(NAME), OpenMode::Read) {
+        Ok(_file) => Ok(true),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+        Err(error) => Err(error),
+    }
 }
 
 impl Store {
@@ -60,11 +69,7 @@ impl Store {
     /// The error of the disk.
     pub fn has_lost_entries(&self) -> io::Result<bool> {
         let shared = self.shared();
-        match shared.disk.open(&shared.dir.join(NAME), OpenMode::Read) {
-            Ok(_file) => Ok(true),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
-            Err(error) => Err(error),
-        }
+        exists(&*shared.disk, &shared.dir)
     }
 
     /// Resets [`Store::has_lost_entries`], which must be true. Blocks on the disk.

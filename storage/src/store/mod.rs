@@ -4,8 +4,8 @@
 //!
 //! An append to any segment is durable with the WAL's next flush. Later the background writer
 //! (`writer.rs`, `thread.rs`) writes the segment's file in large pieces, and the WAL is released
-//! behind it. Large batches skip the WAL (`direct/`), and those of busy partitions stay in its
-//! files (`kept/`). `recovery.rs` replays the WAL at a start.
+//! behind it. Large batches skip the WAL (`direct/`).
+//! `recovery.rs` replays the WAL at a start.
 //! `budget.rs` limits memory, `reserve.rs` the use of the disk, `files.rs` the open files.
 //! `being_read.rs` serves readers that lag. `control.rs` stores control records, and
 //! `reached.rs` the ends of open segments.
@@ -13,6 +13,8 @@
 //! the files of pruned segments for a grace time. `quarantine/` keeps what nobody has deleted.
 //!
 //! `several/` joins the stores of a node's disks. `background.rs` limits background work on one.
+//!
+//! `kept_migration/` converts a directory of 0.4.0, and `deprecated.rs` has what is left of its interface.
 //!
 //! The store does not know leaders or quorums: any caller with a segment's handle may append to it.
 
@@ -22,12 +24,13 @@ mod budget;
 mod buffers;
 mod config;
 mod control;
+mod deprecated;
 mod direct;
 mod driver;
 pub(crate) mod entry;
 mod files;
 mod inspect;
-mod kept;
+mod kept_migration;
 mod lost_entries;
 mod open;
 mod pages;
@@ -59,6 +62,8 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use walrus_types::{SegmentId, TopicId};
 
+#[expect(deprecated, reason = "released items stay")]
+pub use self::deprecated::{Keeping, KeptStats, KeptTopics};
 pub use self::{
     budget::Room,
     config::{StoreConfig, StoreConfigError},
@@ -67,7 +72,7 @@ pub use self::{
     driver::StoreDriver,
     entry::{Logged, logged},
     inspect::{read_log, replay_wal},
-    kept::{Keeping, KeptStats, KeptTopics},
+    kept_migration::LeftFile,
     open::{StoreOpenError, StoreOpened},
     pruned::{DeletionStats, LEFTOVERS_MAX, Leftover, PrunedHeld},
     quarantine::{
@@ -83,7 +88,6 @@ pub use self::{
     stats::StoreStats,
 };
 use self::{
-    kept::Choice,
     segment::{Held, HeldFor, Purpose, Segment, StoreFailed},
     shared::Shared,
     thread::Threads,
@@ -252,22 +256,6 @@ impl Store {
     /// Sets which batches are written straight to their files. A store begins with none.
     pub fn set_direct_writes(&self, which: DirectWrites) {
         self.shared().direct.set_mode(which);
-    }
-
-    /// Sets which files of the write-ahead log are kept as the home of their batches, and the
-    /// `topics` whose batches may stay there. A store begins with none, and one with its log
-    /// [apart](Store::open_apart) never keeps any.
-    ///
-    /// Versions before 0.4 cannot read a store that has kept a file. The background writer calls
-    /// `topics`, which must not wait.
-    pub fn set_keeping(&self, keeping: Keeping, topics: KeptTopics) {
-        *self.shared().keeping.lock() = Choice { keeping, topics: Some(topics) };
-    }
-
-    /// The figures of the kept files.
-    #[must_use]
-    pub fn kept_stats(&self) -> KeptStats {
-        self.shared().kept.stats()
     }
 
     /// Sets the internal topics. Appends to them may use the reserve down to a quarter of it (64

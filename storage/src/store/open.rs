@@ -8,11 +8,11 @@ use std::{
 };
 
 use super::{
-    Damage, StoreConfig, StoreConfigError, WAL_FOLDER,
+    Damage, StoreConfig, StoreConfigError,
     control::{self, Controls},
     direct::DirectQueue,
     files::OpenFiles,
-    kept::Logs,
+    kept_migration::Migration,
     lost_entries,
     progress::Progress,
     reached::{self, Ends},
@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     disk::Disk,
-    wal::{self, KeptDir, Replayed, Wal, WalDriver, WalOpenError, WalOpened},
+    wal::{self, Replayed, Wal, WalDriver, WalOpenError, WalOpened},
 };
 
 /// What [`Store::open`](super::Store::open) found.
@@ -73,8 +73,8 @@ pub(super) fn open(
     wal: &Path,
     config: StoreConfig,
 ) -> Result<(Writer, StoreOpened), StoreOpenError> {
-    let (writer, (), opened) = open_with(disk, dir, wal, config, false, |disk, kept, replay| {
-        let (wal, opened) = Wal::open_with_kept(disk, wal, kept, config.wal, replay)?;
+    let (writer, (), opened) = open_with(disk, dir, wal, config, false, |disk, replay| {
+        let (wal, opened) = Wal::open(disk, wal, config.wal, replay)?;
         Ok((wal, (), opened))
     })?;
     Ok((writer, opened))
@@ -86,8 +86,8 @@ pub(super) fn open_inline(
     wal: &Path,
     config: StoreConfig,
 ) -> Result<(Writer, WalDriver, StoreOpened), StoreOpenError> {
-    open_with(disk, dir, wal, config, true, |disk, kept, replay| {
-        Wal::open_inline_with_kept(disk, wal, kept, config.wal, replay)
+    open_with(disk, dir, wal, config, true, |disk, replay| {
+        Wal::open_inline(disk, wal, config.wal, replay)
     })
 }
 
@@ -97,11 +97,7 @@ fn open_with<D>(
     wal_dir: &Path,
     config: StoreConfig,
     inline: bool,
-    open_wal: impl FnOnce(
-        Arc<dyn Disk>,
-        &KeptDir,
-        &mut Replayer<'_>,
-    ) -> Result<(Wal, D, WalOpened), WalOpenError>,
+    open_wal: impl FnOnce(Arc<dyn Disk>, &mut Replayer<'_>) -> Result<(Wal, D, WalOpened), WalOpenError>,
 ) -> Result<(Writer, D, StoreOpened), StoreOpenError> {
     let started = Instant::now();
     config.check()?;
@@ -111,9 +107,8 @@ fn open_with<D>(
         source,
     };
     device.create_dir_all(dir).map_err(io_error)?;
-    let kept = Arc::new(Logs::find(Arc::clone(&device), dir).map_err(io_error)?);
-    let kept_dir = kept.before_recovery().map_err(io_error)?;
-    let disk: Arc<dyn Disk> = Arc::<Logs>::clone(&kept);
+    let migration = Migration::begin(Arc::clone(&device), dir, wal_dir)?;
+    let disk = migration.disk_of_store();
     let files = OpenFiles::new(Arc::clone(&disk), dir.to_path_buf(), config.open_files_max);
     let controls = control::load(&*disk, dir).map_err(|source| StoreOpenError::Io {
         doing: "reading the control records in",
@@ -127,24 +122,26 @@ fn open_with<D>(
     }
     let durable_below = ends.below;
     let mut replay = Replay::new(&disk, dir, &config, &files, controls, ends);
-    let (wal, driver, wal_opened) = open_wal(device, &kept_dir, &mut |entry| replay.take(&entry))?;
-    kept.after_recovery(&wal.kept().ids());
+    let (wal, driver, mut wal_opened) = open_wal(device, &mut |entry| replay.take(&entry))?;
+    migration.add_losses(&mut wal_opened);
     let lost = lost_entries::note(&*disk, dir, &wal_opened, durable_below).map_err(io_error)?;
     let mut finished = replay.finish(lost).map_err(io_error)?;
     if wal_opened.next < durable_below {
         finished.ends.forget_wal(&*disk, dir).map_err(io_error)?;
     }
     let ends = Ends::new(std::mem::take(&mut finished.ends));
+    let migrated = migration.finish(&finished.recovered).map_err(|source| StoreOpenError::Io {
+        doing: "migrating the kept files in",
+        path: dir.to_path_buf(),
+        source,
+    })?;
     let (controls, is_new_wal) =
         Controls::recovered(std::mem::take(&mut finished.controls), wal_opened.next);
     let progress = Progress::new(config.flush_bytes, finished.last);
-    let has_wal_apart = wal_dir != dir.join(WAL_FOLDER);
-    let dir = dir.to_path_buf();
     let direct = Arc::new(DirectQueue::new(wal.clone(), finished.last_removal));
     let shared = Arc::new(Shared::new(Parts {
-        kept,
-        has_wal_apart,
-        dir,
+        disk,
+        dir: dir.to_path_buf(),
         config,
         wal,
         direct,
@@ -163,11 +160,12 @@ fn open_with<D>(
     }
     let segments = finished.recovered.len();
     let bytes = finished.written;
-    let (writer, damage) = build(&shared, finished).map_err(|error| StoreOpenError::Io {
+    let (writer, mut damage) = build(&shared, finished).map_err(|error| StoreOpenError::Io {
         doing: "recovering the segments in",
         path: shared.dir.clone(),
         source: io::Error::other(error),
     })?;
+    damage.extend(migrated.hand_over(&shared));
     refresh_reserve(&shared);
     let opened = StoreOpened { wal: wal_opened, segments, bytes, damage, took: started.elapsed() };
     Ok((writer, driver, opened))
@@ -178,7 +176,7 @@ fn build(shared: &Arc<Shared>, finished: Finished) -> Result<(Writer, Vec<Damage
     let Finished { recovered, states, unsynced, .. } = finished;
     let mut handles: Vec<Arc<Segment>> = Vec::with_capacity(recovered.len());
     let mut damage = Vec::new();
-    for Recovered { id, state, damage: found } in recovered {
+    for Recovered { id, state, damage: found, .. } in recovered {
         if !found.is_empty() {
             shared.note_damage(id);
         }

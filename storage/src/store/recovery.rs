@@ -112,6 +112,8 @@ pub(super) struct Recovered {
     pub(super) id: SegmentId,
     pub(super) state: State,
     pub(super) damage: Vec<Damage>,
+    /// An entry has truncated or sealed it.
+    pub(super) was_cut: bool,
 }
 
 impl<'a> Replay<'a> {
@@ -490,7 +492,7 @@ impl<'a> Replay<'a> {
         }
         let known = Known { end, sealed, end_damaged: false, digest: None };
         let state = State { known: Some(known), work: Some(Box::new(work)), ..State::default() };
-        Ok(Recovered { id, state, damage })
+        Ok(Recovered { id, state, damage, was_cut })
     }
 }
 

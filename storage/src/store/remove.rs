@@ -110,13 +110,9 @@ impl Store {
         self.shared().wal.erase();
     }
 
-    /// How far the erasure of deleted records in the write-ahead log and its kept files has come.
+    /// How far the erasure of deleted records in the write-ahead log has come.
     pub fn wal_erasure(&self) -> Erasure {
-        let Shared { wal, kept, reclaiming, .. } = &**self.shared();
-        let mut erasure = wal.erasure();
-        erasure.left_bytes += kept.unerased_bytes(wal.file_bytes());
-        erasure.problem = erasure.problem.or_else(|| reclaiming.problem());
-        erasure
+        self.shared().wal.erasure()
     }
 
     /// The number and size of the log files of pruned segments. May wait for the disk.
@@ -125,7 +121,7 @@ impl Store {
     /// The error of the disk.
     pub fn retained(&self) -> io::Result<RetainedStats> {
         let shared = self.shared();
-        shared.retained.stats((&shared.kept, &shared.dir))
+        shared.retained.stats((&shared.disk, &shared.dir))
     }
 
     /// Deletes the files that exceed a limit, and returns how many. Waits for the disk.
@@ -135,7 +131,7 @@ impl Store {
     pub fn delete_retained(&self, limit: RetainedLimit) -> io::Result<usize> {
         let shared = self.shared();
         let freed = |bytes| shared.deletions.freed(1, bytes);
-        let count = shared.retained.delete((&shared.kept, &shared.dir), limit, &freed)?;
+        let count = shared.retained.delete((&shared.disk, &shared.dir), limit, &freed)?;
         if count > 0 {
             shared.progress.unlinked_in(retained::folder(&shared.dir));
         }
@@ -282,7 +278,7 @@ impl Shared {
 
     /// Moves the log of a segment that was pruned at `at` to the retained files, if it exists.
     fn keep_log(&self, id: SegmentId, at: TimestampMs) -> io::Result<()> {
-        if self.retained.keep((&self.kept, &self.dir), id, at)? {
+        if self.retained.keep((&self.disk, &self.dir), id, at)? {
             self.progress.unlinked_in(retained::folder(&self.dir));
         }
         Ok(())

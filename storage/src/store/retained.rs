@@ -3,24 +3,21 @@
 //!
 //! `<dir>/pruned/<pruned at, ms>.<topic uuid>.<partition>.<base, 20 digits>.<epoch>.pruned`
 //!
-//! A file is the segment's log, with its extents in kept files if it has any. The directory's name is not a topic's, so
+//! A file has the record batches of the segment's log. The directory's name is not a topic's, so
 //! versions that do not know it leave it alone. [`RetainedLimit`] limits how long files stay.
 
 use std::{
     collections::BTreeMap,
     io,
     path::{Path, PathBuf},
-    time::Duration,
+    sync::Arc,
 };
 
 use parking_lot::Mutex;
 use walrus_types::{Epoch, Offset, SegmentId, TimestampMs, TopicPartition};
 
-use super::{
-    kept::Logs,
-    segment::path::{self, FileKind},
-};
-use crate::disk::{Disk as _, OpenMode};
+use super::segment::path::{self, FileKind};
+use crate::disk::{Disk, OpenMode};
 
 /// The greatest number of files. The oldest are deleted first.
 pub const RETAINED_MAX: usize = 10_000;
@@ -80,7 +77,7 @@ impl RetainedLimit {
 pub(super) struct Retained(Mutex<Option<RetainedSegments>>);
 
 /// The store's disk and directory.
-pub(super) type Place<'a> = (&'a Logs, &'a Path);
+pub(super) type Place<'a> = (&'a Arc<dyn Disk>, &'a Path);
 
 impl Retained {
     /// Calls `act` with the files. Lists them the first time.
@@ -123,13 +120,7 @@ impl Retained {
                 else {
                     break;
                 };
-                // A file that goes before its time may leave its batches in kept files until then,
-                // unless their space is needed.
-                let is_needed = limit.bytes_missing > 0;
-                let left_ms =
-                    if is_needed { 0 } else { retained.at.0.saturating_sub(limit.since.0) };
-                let patience = Duration::from_millis(u64::try_from(left_ms).unwrap_or(0));
-                match disk.remove_log(&file(dir, retained), patience) {
+                match disk.remove_file(&file(dir, retained)) {
                     // An operator has deleted it.
                     Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                     removed => {
@@ -170,7 +161,7 @@ pub(super) fn folder(dir: &Path) -> PathBuf {
     dir.join(path::PRUNED)
 }
 
-fn find(disk: &Logs, dir: &Path) -> io::Result<RetainedSegments> {
+fn find(disk: &Arc<dyn Disk>, dir: &Path) -> io::Result<RetainedSegments> {
     let entries = match disk.list(&folder(dir)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(RetainedSegments::new()),
         listed => listed?,
@@ -191,6 +182,11 @@ fn file(dir: &Path, retained: RetainedSegment) -> PathBuf {
     let base = id.base.0;
     let epoch = id.epoch.0;
     folder(dir).join(format!("{at}.{topic}.{partition}.{base:020}.{epoch}.pruned"))
+}
+
+/// The segment whose log has this name in the directory.
+pub(super) fn segment_of(name: &str) -> Option<SegmentId> {
+    parse(name).map(|retained| retained.id)
 }
 
 fn parse(name: &str) -> Option<RetainedSegment> {

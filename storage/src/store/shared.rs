@@ -23,7 +23,7 @@ use super::{
     control::Controls,
     direct::DirectQueue,
     files::OpenFiles,
-    kept::{Choice, Logs, Reclaiming},
+    kept_migration::LeftFile,
     present::Present,
     progress::Progress,
     pruned::Deletions,
@@ -31,12 +31,7 @@ use super::{
     reached::Ends,
     reserve::Reserve,
     retained::Retained,
-    segment::{
-        CutError, Segment, StoreFailed,
-        path::{self, FileKind},
-        sizes::in_memory,
-        state::State,
-    },
+    segment::{CutError, Segment, StoreFailed, sizes::in_memory, state::State},
 };
 use crate::{
     disk::{Disk, OpenMode},
@@ -51,13 +46,7 @@ const WITHOUT_DIGEST_MAX: usize = 65_536;
 
 /// The shared state of a store.
 pub(crate) struct Shared {
-    /// The same value as `kept`.
     pub(crate) disk: Arc<dyn Disk>,
-    pub(crate) kept: Arc<Logs>,
-    pub(crate) keeping: Mutex<Choice>,
-    pub(crate) reclaiming: Reclaiming,
-    /// The WAL lies on another device, where its files cannot be kept.
-    pub(super) has_wal_apart: bool,
     pub(crate) dir: PathBuf,
     pub(crate) config: StoreConfig,
     pub(crate) wal: Wal,
@@ -87,6 +76,8 @@ pub(crate) struct Shared {
     pub(super) deletions: Deletions,
     pub(super) retained: Retained,
     pub(super) quarantine: Quarantine,
+    /// The kept files of 0.4.0 that this start could not account for.
+    pub(super) left_files: Mutex<Vec<LeftFile>>,
     /// Segments in which loading, a read or the recovery has found damage; [`DAMAGED_MAX`] at most.
     pub(super) damaged: Mutex<BTreeSet<SegmentId>>,
     /// Sealed segments whose index was written without a digest, with their sizes.
@@ -97,8 +88,7 @@ pub(crate) struct Shared {
 
 /// The parts that exist before the store does.
 pub(super) struct Parts {
-    pub(super) kept: Arc<Logs>,
-    pub(super) has_wal_apart: bool,
+    pub(super) disk: Arc<dyn Disk>,
     pub(super) dir: PathBuf,
     pub(super) config: StoreConfig,
     pub(super) wal: Wal,
@@ -112,27 +102,11 @@ pub(super) struct Parts {
 
 impl Shared {
     pub(super) fn new(parts: Parts) -> Self {
-        let Parts {
-            kept,
-            has_wal_apart,
-            dir,
-            config,
-            wal,
-            direct,
-            files,
-            progress,
-            controls,
-            ends,
-            inline,
-        } = parts;
-        let disk: Arc<dyn Disk> = Arc::<Logs>::clone(&kept);
+        let Parts { disk, dir, config, wal, direct, files, progress, controls, ends, inline } =
+            parts;
         Self {
             quarantine: Quarantine::new(Arc::clone(&disk), &dir),
             disk,
-            kept,
-            keeping: Mutex::default(),
-            reclaiming: Reclaiming::default(),
-            has_wal_apart,
             dir,
             config,
             wal,
@@ -155,6 +129,7 @@ impl Shared {
             failed: OnceLock::new(),
             deletions: Deletions::default(),
             retained: Retained::default(),
+            left_files: Mutex::default(),
             damaged: Mutex::default(),
             without_digest: Mutex::default(),
             segments: Mutex::default(),
@@ -200,13 +175,6 @@ impl Shared {
         let mut segments = self.segments.lock();
         if segments.get(&id).is_some_and(|segment| segment.strong_count() == 0) {
             segments.remove(&id);
-        }
-    }
-
-    /// Closes the log of a segment that is not in use, if it holds extents in memory.
-    pub(crate) fn free_extents(&self, id: SegmentId) {
-        if self.kept.holds_extents(|| path::file(&self.dir, id, FileKind::Log)) {
-            self.files.forget(id);
         }
     }
 

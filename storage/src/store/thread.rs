@@ -1,5 +1,5 @@
 //! The store's threads: the background writer with its schedule, the one that waits for its
-//! flushes, the one for direct writes, and two for kept files.
+//! flushes, and the one for direct writes.
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind, resume_unwind},
@@ -14,7 +14,6 @@ use std::{
 
 use super::{
     direct::DirectWriter,
-    kept::Reclaimer,
     reserve::{DiskSpace, RoomChange},
     segment::StoreFailed,
     shared::Shared,
@@ -35,8 +34,6 @@ pub(super) struct Threads {
     writer: JoinHandle<Writer>,
     flusher: JoinHandle<()>,
     direct: JoinHandle<()>,
-    reclaimer: JoinHandle<()>,
-    read_ahead: JoinHandle<()>,
     shared: Arc<Shared>,
 }
 
@@ -77,15 +74,7 @@ impl Threads {
             let _stop = StopOnPanic(Arc::clone(writer.shared()));
             schedule.run(writer)
         })?;
-        let of_reclaimer = Arc::clone(&shared);
-        let reclaimer = thread::Builder::new().name("walrus-reclaim".into()).spawn(move || {
-            let _stop = StopOnPanic(Arc::clone(&of_reclaimer));
-            Reclaimer::new(of_reclaimer).run();
-        })?;
-        let kept = Arc::clone(&shared.kept);
-        let read_ahead =
-            thread::Builder::new().name("walrus-ahead".into()).spawn(move || kept.read_ahead())?;
-        Ok(Self { writer, flusher, direct, reclaimer, read_ahead, shared })
+        Ok(Self { writer, flusher, direct, shared })
     }
 
     /// Stops the threads and waits for them. Returns the writer, which a clean close
@@ -93,15 +82,12 @@ impl Threads {
     pub(super) fn join(self) -> Option<Writer> {
         self.shared.direct.stop();
         self.shared.progress.stop();
-        self.shared.reclaiming.stop();
-        self.shared.kept.close();
-        let of_kept_files = self.reclaimer.join().and(self.read_ahead.join());
         let direct = self.direct.join();
         // Only a panic has left entries.
         self.shared.direct.forget_all();
         let writer = self.writer.join();
         let flusher = self.flusher.join();
-        direct.and(flusher).and(of_kept_files).ok().and(writer.ok())
+        direct.and(flusher).ok().and(writer.ok())
     }
 }
 
@@ -193,13 +179,12 @@ impl Schedule {
             writer.flush(Flush::Large)?;
         }
         self.note(writer);
-        if self.unsynced_since.is_none() && shared.wal.waits_for_release() {
+        if self.unsynced_since.is_none() && shared.wal.erasure_waits() {
             // A quiet store would write no further group, and take no checkpoint.
             shared.advance_wal();
             self.unsynced_since = Some(Instant::now());
         }
         refresh_reserve(&shared);
-        writer.follow_load();
         let due =
             writer.is_checkpoint_full() || aged(self.unsynced_since, config.checkpoint_age_ms);
         if due && !self.flushing.load(Ordering::Acquire) {

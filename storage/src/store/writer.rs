@@ -18,7 +18,6 @@ use bytes::Bytes;
 use walrus_types::SegmentId;
 
 use super::{
-    kept::Keeper,
     pages::PageWriter,
     progress::NewWork,
     segment::{
@@ -85,7 +84,6 @@ pub(super) struct Writer {
     began: Instant,
     scratch: Vec<u8>,
     pages: PageWriter,
-    keeper: Keeper,
 }
 
 impl Writer {
@@ -102,7 +100,6 @@ impl Writer {
         let write_rate = WriteRate::new(shared.config.past_cache_bytes_per_s);
         let began = Instant::now();
         Self {
-            keeper: Keeper::new(&shared),
             shared,
             list,
             evictable,
@@ -119,16 +116,6 @@ impl Writer {
 
     pub(super) fn shared(&self) -> &Arc<Shared> {
         &self.shared
-    }
-
-    /// See [`Keeper::look`].
-    pub(super) fn follow_load(&mut self) {
-        self.keeper.look(&self.shared);
-    }
-
-    /// See [`Keeper::offer_file`].
-    pub(super) fn offer_kept_file(&mut self) {
-        self.keeper.offer_file(&self.shared);
     }
 
     /// Takes over new work.
@@ -210,23 +197,18 @@ impl Writer {
         };
         let id = segment.id();
         let shared = Arc::clone(&self.shared);
-        let path = path::file(&shared.dir, id, FileKind::Log);
+        let path = || path::file(&shared.dir, id, FileKind::Log);
         let file = self.unsynced.log(&*shared.disk, &shared.files, &shared.dir, id)?;
         if let Some(cut) = piece.file_cut {
-            let cut_off = |source| failed(&path, "cut", source);
+            let cut_off = |source| failed(&path(), "cut", source);
             if file.len_bytes().map_err(cut_off)? > cut {
                 file.set_len_bytes(cut).map_err(cut_off)?;
             }
         }
-        let not_written = |source| failed(&path, "written", source);
+        self.write_batches(id, &*file, &mut piece)
+            .map_err(|source| failed(&path(), "written", source))?;
         let at = piece.unwritten.start;
-        let mut bytes = piece.unwritten_bytes();
-        if self.leave_in_kept(segment, &path, &*file, &piece).map_err(not_written)? {
-            piece.pass_all();
-            bytes = 0;
-        } else {
-            self.write_batches(id, &*file, &mut piece).map_err(not_written)?;
-        }
+        let bytes = piece.unwritten_bytes();
         let written = segment.piece_written(piece);
         drop(alone);
         // Small pieces of many files are cheaper together, in the checkpoint.
@@ -240,24 +222,6 @@ impl Writer {
         self.written += written.end - written.start;
         self.evictable.push_back((Arc::clone(segment), written.end));
         self.evict();
-        Ok(true)
-    }
-
-    /// Returns whether the piece stays in kept files, so that it does not have to be written.
-    fn leave_in_kept(
-        &mut self,
-        segment: &Segment,
-        log: &Path,
-        file: &dyn DiskFile,
-        piece: &Piece,
-    ) -> std::io::Result<bool> {
-        let Some(records) = self.keeper.keep(segment, log, file, piece)? else { return Ok(false) };
-        if records.is_new && !planted::is("kept-records-name-unflushed") {
-            self.unsynced.add_dir(parent(log));
-        }
-        if !planted::is("kept-records-unflushed") {
-            self.unsynced.add(records.path, records.file);
-        }
         Ok(true)
     }
 
@@ -432,12 +396,10 @@ impl Checkpoint {
         shared.save_ends(below, &mut unsynced)?;
         unsynced.sync(&*shared.disk)?;
         shared.save_controls()?;
-        // A failed flush of a direct write or of a copy may have lost bytes of this checkpoint.
-        shared.reclaiming.wait_for_flush();
+        // A failed flush of a direct write may have lost bytes of this checkpoint.
         shared.check_files()?;
         shared.wal.release(below);
         shared.direct.released(below);
-        shared.reclaiming.nudge();
         Ok(())
     }
 

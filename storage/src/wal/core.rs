@@ -126,8 +126,6 @@ pub(crate) struct Core {
     turns: VecDeque<(u64, Lsn)>,
     files_ready: u32,
     first_ready: u64,
-    /// The turn ends as soon as the next one may begin, even if its file has room.
-    ends_turn: bool,
     failed: bool,
 }
 
@@ -150,7 +148,6 @@ impl Core {
             turns: start.turns,
             files_ready: start.files_ready,
             first_ready: start.first_ready,
-            ends_turn: false,
             failed: false,
         };
         core.check();
@@ -167,7 +164,7 @@ impl Core {
             smallest <= self.shape.group_bytes_max(),
             "an entry of {first} bytes was taken, and no group can hold it"
         );
-        let next_turn = self.at + smallest > self.shape.groups_end() || self.turns_early();
+        let next_turn = self.at + smallest > self.shape.groups_end();
         let start = if next_turn {
             match self.may_turn() {
                 Ok(()) => GROUPS_START,
@@ -195,12 +192,12 @@ impl Core {
     }
 
     /// Decides a mark for an idle log, if it would record anything new: that the last entries are
-    /// durable, or that more groups are released. A mark also ends a turn early.
+    /// durable, or that more groups are released.
     pub(crate) fn plan_mark(&self) -> Option<Plan> {
-        if !self.flights.is_empty() || self.failed || (self.is_settled() && !self.turns_early()) {
+        if !self.flights.is_empty() || self.failed || self.is_settled() {
             return None;
         }
-        if self.at + PAGE <= self.ready_end() && !self.turns_early() {
+        if self.at + PAGE <= self.ready_end() {
             return Some(self.mark_here());
         }
         match self.may_turn() {
@@ -208,16 +205,6 @@ impl Core {
             Err(Turn::NeedsMark) => Some(self.mark_here()),
             Err(Turn::Blocked(_)) => None,
         }
-    }
-
-    /// Makes the next turn begin as soon as it may.
-    pub(crate) const fn end_turn(&mut self) {
-        self.ends_turn = true;
-    }
-
-    /// A turn has at least one group, by which recovery finds it.
-    fn turns_early(&self) -> bool {
-        self.ends_turn && self.at > GROUPS_START && self.may_turn().is_ok()
     }
 
     /// The position at which groups of this turn must end, as far as the file is created.
@@ -286,7 +273,6 @@ impl Core {
     pub(crate) fn begin(&mut self, plan: Plan) -> Begun {
         if plan.next_turn {
             self.turn += 1;
-            self.ends_turn = false;
             self.at = GROUPS_START;
             let oldest = (self.turn + 1).saturating_sub(u64::from(self.shape.files));
             while self.turns.front().is_some_and(|(turn, _)| *turn < oldest) {
@@ -366,10 +352,6 @@ impl Core {
 
     pub(crate) const fn durable(&self) -> Lsn {
         self.durable
-    }
-
-    pub(crate) const fn turn(&self) -> u64 {
-        self.turn
     }
 
     pub(crate) const fn next(&self) -> Lsn {

@@ -14,12 +14,11 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{
-    Lsn, Place, Report, WalFailed, WalFault,
+    Done, Lsn, WalFailed, WalFault,
     caller::{Log, OnHang, WATCH},
     core::{Blocked, Core, Plan},
     format,
     gather::{Gather, Wait},
-    kept::TurnFiles,
     ring::path_of,
     shared::{Shared, Waiting},
 };
@@ -37,15 +36,12 @@ const QUICK_FLUSH: Duration = Duration::from_millis(1);
 /// A group in flight, with the `done` of each entry.
 struct Flight {
     lsn: Lsn,
-    turn: u64,
     file: u32,
     at: u64,
     bytes: u64,
     /// The group records those below as released.
     released: Lsn,
-    dones: Vec<Report>,
-    /// The place of each entry's body. Empty unless the group is in a kept file.
-    places: Vec<Place>,
+    dones: Vec<Done>,
     begun: Instant,
 }
 
@@ -64,7 +60,6 @@ pub(crate) struct Driver {
     core: Core,
     writer: Box<dyn GroupWriter>,
     dir: PathBuf,
-    files: TurnFiles,
     /// The length of a reusable buffer. A group with a larger entry gets its own buffer.
     buffer_bytes: usize,
     /// Idle buffers: those for small groups, and those of `buffer_bytes`.
@@ -147,7 +142,6 @@ impl Driver {
         core: Core,
         writer: Box<dyn GroupWriter>,
         dir: PathBuf,
-        files: TurnFiles,
         buffer_bytes: usize,
     ) -> Self {
         Self {
@@ -155,7 +149,6 @@ impl Driver {
             core,
             writer,
             dir,
-            files,
             buffer_bytes,
             buffers: Default::default(),
             waiting: VecDeque::new(),
@@ -232,7 +225,7 @@ impl Driver {
 
     fn plan(&mut self) -> Result<Plan, Blocked> {
         self.shared.take(&mut self.waiting);
-        self.take_requests();
+        self.core.release(self.shared.released());
         self.open_files();
         let sizes = self.waiting.iter().map(|waiting| format::entry_bytes(&waiting.entry));
         let planned = self.core.plan(sizes);
@@ -241,16 +234,9 @@ impl Driver {
         planned
     }
 
-    fn take_requests(&mut self) {
-        self.core.release(self.shared.released());
-        if self.shared.ends_turn.swap(false, Ordering::Relaxed) {
-            self.core.end_turn();
-        }
-    }
-
     /// Begins a mark if it would record anything new; returns whether it did.
     pub(crate) fn begin_mark(&mut self) -> bool {
-        self.take_requests();
+        self.core.release(self.shared.released());
         // An idle log needs only the buffer for its mark.
         self.buffers[0].truncate(1);
         self.buffers[1].clear();
@@ -264,19 +250,10 @@ impl Driver {
 
     fn write(&mut self, plan: Plan) {
         let begun = self.core.begin(plan);
-        if let Err(source) = self.files.prepare(&mut *self.writer, &self.shared.kept, &begun) {
-            return self.fail(WalFault::Fill { file: path_of(&self.dir, begun.file), source });
-        }
         let bytes = usize::try_from(plan.bytes).expect("a file is at most 1 GiB");
         let mut buffer = self.buffer(bytes);
         let entries = self.waiting.range(..plan.entries).map(|waiting| &waiting.entry);
-        let starts = self.files.is_kept().then(|| format::sorted_starts(entries.clone()));
-        let header = format::encode(&mut buffer, begun.header, entries.clone(), starts.as_deref());
-        let mut places = Vec::new();
-        if let Some(starts) = starts {
-            let bodies = starts.into_iter().zip(entries.map(|entry| entry.body.len()));
-            places = self.files.add_group(&self.shared.kept, &header, begun.at, bodies);
-        }
+        let header = format::encode(&mut buffer, begun.header, entries);
         assert_eq!(u64::from(header.bytes), plan.bytes, "a group has the planned length");
         let entries_bytes = header.used as usize - format::HEADER_BYTES;
         self.shared.packed(entries_bytes);
@@ -284,13 +261,11 @@ impl Driver {
         let lsn = header.lsn;
         let flight = Flight {
             lsn,
-            turn: header.turn,
             file: begun.file,
             at: begun.at,
             bytes: plan.bytes,
             released: header.released,
             dones,
-            places,
             begun: Instant::now(),
         };
         if self.flights.is_empty() {
@@ -300,14 +275,10 @@ impl Driver {
         if planted::is("ack-before-flush") {
             let flight = self.flights.back_mut().expect("it was just pushed");
             for done in std::mem::take(&mut flight.dones) {
-                done.send(Ok(lsn), None);
+                done(Ok(lsn));
             }
         }
-        if self.files.is_kept() {
-            self.shared.eraser.writing_elsewhere(lsn);
-        } else {
-            self.shared.eraser.writing(&header, begun.at);
-        }
+        self.shared.eraser.writing(lsn, begun.file, begun.at..begun.at + plan.bytes);
         let started = self.writer.submit(lsn.0, begun.file as usize, buffer, bytes, begun.at);
         if let Err(source) = started {
             self.write_failed(lsn, source);
@@ -353,23 +324,20 @@ impl Driver {
             }
             self.show();
             self.shared.eraser.durable(flight.released);
-            self.files.close_before(&mut *self.writer, flight.turn);
             self.shared.take(&mut self.waiting);
             self.last_group = LastGroup {
                 entries: flight.dones.len(),
                 waiting: self.waiting.len(),
                 flush_time: flight.begun.elapsed(),
             };
-            let mut places = flight.places.into_iter();
             for done in flight.dones {
-                done.send(Ok(flight.lsn), places.next());
+                done(Ok(flight.lsn));
             }
         }
     }
 
     /// Updates the counters.
     pub(crate) fn show(&self) {
-        self.shared.turn.store(self.core.turn(), Ordering::Relaxed);
         let stats = &mut self.shared.seen.lock().stats;
         stats.durable = self.core.durable();
         stats.next = self.core.next();
@@ -382,10 +350,8 @@ impl Driver {
 
     fn write_failed(&mut self, lsn: Lsn, source: io::Error) {
         let flight = self.flights.iter().find(|flight| flight.lsn == lsn);
-        let (turn, file, at) =
-            flight.map_or((0, 0, 0), |flight| (flight.turn, flight.file, flight.at));
-        let file = self.files.path(&self.shared.kept, turn, file);
-        self.fail(WalFault::Write { lsn, file, at, source });
+        let (file, at) = flight.map_or((0, 0), |flight| (flight.file, flight.at));
+        self.fail(WalFault::Write { lsn, file: path_of(&self.dir, file), at, source });
     }
 
     /// Stops the log for good: no other group is written or becomes durable.
@@ -410,7 +376,7 @@ impl Driver {
             waiting.done
         });
         for done in under_way.chain(waiting) {
-            done.send(Err(failed.clone()), None);
+            done(Err(failed.clone()));
         }
     }
 

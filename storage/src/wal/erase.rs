@@ -6,6 +6,7 @@
 
 use std::{
     io,
+    ops::Range,
     path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, Instant},
@@ -16,12 +17,12 @@ use parking_lot::{Condvar, Mutex};
 use super::{
     Lsn,
     core::Start,
-    format::{HEADER_BYTES, Header},
-    ring::{GROUPS_START, Shape, path_of},
+    format::HEADER_BYTES,
+    ring::{GROUPS_START, path_of},
     stale::{Piece, Stale},
 };
 use crate::{
-    disk::{ALIGN_BYTES, AlignedBuffer, Disk},
+    disk::{AlignedBuffer, Disk},
     planted,
 };
 
@@ -50,8 +51,6 @@ struct State {
     problem: Option<String>,
     /// The piece that is being overwritten.
     busy: Option<Piece>,
-    /// The last turn that the log has written to the ring.
-    turn: u64,
     is_stopped: bool,
 }
 
@@ -59,9 +58,7 @@ struct State {
 pub(crate) struct Eraser {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
-    shape: Shape,
-    /// Held by the one who sets `busy`.
-    overwriting: Mutex<()>,
+    ring_bytes: u64,
     state: Mutex<State>,
     changed: Condvar,
 }
@@ -69,15 +66,9 @@ pub(crate) struct Eraser {
 impl Eraser {
     pub(crate) fn new(disk: Arc<dyn Disk>, dir: &Path, start: &Start) -> Self {
         let stale = Stale::new(start);
-        let state = State { stale, problem: None, busy: None, turn: start.turn, is_stopped: false };
-        Self {
-            disk,
-            dir: dir.to_path_buf(),
-            shape: start.shape,
-            overwriting: Mutex::new(()),
-            state: Mutex::new(state),
-            changed: Condvar::new(),
-        }
+        let state = Mutex::new(State { stale, problem: None, busy: None, is_stopped: false });
+        let ring_bytes = start.shape.file_bytes * u64::from(start.shape.files);
+        Self { disk, dir: dir.to_path_buf(), ring_bytes, state, changed: Condvar::new() }
     }
 
     pub(crate) fn request(&self) {
@@ -97,47 +88,14 @@ impl Eraser {
         Erasure { left_bytes, problem }
     }
 
-    /// Returns when this group may be written to its file of the ring, at `at`.
-    pub(crate) fn writing(&self, header: &Header, at: u64) {
-        let file = self.shape.file_of(header.turn);
-        let group = Piece { file, bytes: at..at + u64::from(header.bytes) };
+    /// Returns when group `lsn` may be written there.
+    pub(crate) fn writing(&self, lsn: Lsn, file: u32, bytes: Range<u64>) {
+        let group = Piece { file, bytes };
         let mut state = self.state.lock();
         let is_in_the_way =
             |state: &mut State| state.busy.as_ref().is_some_and(|busy| busy.overlaps(&group));
         self.changed.wait_while(&mut state, is_in_the_way);
-        state.turn = header.turn;
-        state.stale.writing(header.lsn, &group);
-    }
-
-    /// See [`Stale::writing_elsewhere`].
-    pub(crate) fn writing_elsewhere(&self, lsn: Lsn) {
-        self.state.lock().stale.writing_elsewhere(lsn);
-    }
-
-    /// See [`Stale::released`].
-    pub(crate) fn released(&self) -> Lsn {
-        self.state.lock().stale.released()
-    }
-
-    /// Makes the ring look as if the released turn that began with `first` had been written to it
-    /// and erased. Without that, damage to the first header of the next turn would make recovery
-    /// take a much older turn for the newest.
-    pub(crate) fn leave_header(&self, first: &Header) -> io::Result<()> {
-        let file = self.shape.file_of(first.turn);
-        let _alone = self.overwriting.lock();
-        let mut state = self.state.lock();
-        if state.turn >= first.turn + u64::from(self.shape.files) {
-            return Ok(());
-        }
-        state.busy = Some(Piece { file, bytes: GROUPS_START..GROUPS_START + ALIGN_BYTES as u64 });
-        drop(state);
-        let written = self.disk.open_past_cache(&path_of(&self.dir, file)).and_then(|file| {
-            file.write_at(&first.alone(), GROUPS_START)?;
-            file.sync()
-        });
-        self.state.lock().busy = None;
-        self.changed.notify_all();
-        written
+        state.stale.writing(lsn, &group);
     }
 
     /// See [`Stale::durable`].
@@ -157,10 +115,9 @@ impl Eraser {
 
     /// Runs on the eraser's thread until it is stopped.
     pub(crate) fn run(&self) {
-        let ring_bytes = self.shape.file_bytes * u64::from(self.shape.files);
         while let Some(before) = self.wait_for_work() {
             self.rest(LOOK_EVERY);
-            if before.saturating_sub(self.erasure().left_bytes) >= ring_bytes / BUSY_LOOKS {
+            if before.saturating_sub(self.erasure().left_bytes) >= self.ring_bytes / BUSY_LOOKS {
                 continue;
             }
             let problem = self.erase_all().err().map(|error| error.to_string());
@@ -199,7 +156,6 @@ impl Eraser {
 
     /// Erases a piece of `bytes_max` at most; returns false if none may be erased now.
     pub(crate) fn erase_next(&self, bytes_max: u64) -> io::Result<bool> {
-        let _alone = self.overwriting.lock();
         let mut state = self.state.lock();
         state.busy = if state.is_stopped { None } else { state.stale.next_piece(bytes_max) };
         let Some(piece) = state.busy.clone() else { return Ok(false) };

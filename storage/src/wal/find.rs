@@ -15,11 +15,11 @@ use super::{
 use crate::disk::{ALIGN_BYTES, AlignedBuffer, Disk, DiskFile};
 
 /// The files of a ring. Those that were never created are `None`.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(crate) struct Ring {
     pub(crate) shape: Shape,
     pub(crate) files: Vec<Option<Arc<dyn DiskFile>>>,
-    /// The path of each. A kept file may stand in for one of the ring.
+    /// The path of each.
     pub(crate) paths: Vec<PathBuf>,
     /// Files whose header is damaged. It can be rebuilt from the others.
     pub(crate) headers_damaged: Vec<u32>,

@@ -17,7 +17,7 @@
 use walrus_types::batch::crc32c;
 
 use super::{Entry, Lsn};
-use crate::disk::{ALIGN_BYTES, AlignedBuffer};
+use crate::disk::ALIGN_BYTES;
 
 /// The length of a group's header.
 pub(crate) const HEADER_BYTES: usize = 72;
@@ -27,9 +27,6 @@ pub(crate) const HEAD_FIXED_BYTES: usize = 28;
 
 /// The greatest number of entries in a group: it has 16 bits.
 pub(crate) const ENTRIES_MAX: usize = 65_535;
-
-/// The length of the start of an entry's head that names its subject, such as a segment.
-const SUBJECT_BYTES: usize = 32;
 
 const MAGIC: [u8; 4] = *b"WGr\x01";
 
@@ -64,42 +61,21 @@ pub(crate) fn entry_bytes(entry: &Entry) -> usize {
     HEAD_FIXED_BYTES + entry.head.as_slice().len() + entry.body.len()
 }
 
-/// The start of each entry's body among the bodies of a group, such that those of one subject lie
-/// together, in their order. Small bodies come first, so that few pages have any.
-pub(crate) fn sorted_starts<'a>(entries: impl Iterator<Item = &'a Entry>) -> Vec<usize> {
-    let mut order: Vec<(usize, &Entry)> = entries.enumerate().collect();
-    order.sort_by_key(|(_, entry)| {
-        let head = entry.head.as_slice();
-        (entry.body.len() > ALIGN_BYTES, &head[..head.len().min(SUBJECT_BYTES)])
-    });
-    let mut starts = vec![0; order.len()];
-    let mut next = 0;
-    for (index, entry) in order {
-        starts[index] = next;
-        next += entry.body.len();
-    }
-    starts
-}
-
-/// Encodes a group into `buffer` and returns its complete header. The bodies have the order of the
-/// entries, unless `starts` has their [`sorted_starts`].
+/// Encodes a group into `buffer` and returns its complete header.
 ///
 /// The lengths in `header` are set here. The buffer must be long enough.
 pub(crate) fn encode<'a>(
     buffer: &mut [u8],
     mut header: Header,
     entries: impl Iterator<Item = &'a Entry> + Clone,
-    starts: Option<&[usize]>,
 ) -> Header {
     let heads_bytes: usize =
         entries.clone().map(|entry| HEAD_FIXED_BYTES + entry.head.as_slice().len()).sum();
     let salt = salt(header.ring_id, header.lsn, header.run);
     let mut head_at = HEADER_BYTES;
-    let bodies_at = HEADER_BYTES + heads_bytes;
-    let mut used = bodies_at;
+    let mut body_at = HEADER_BYTES + heads_bytes;
     let mut count = 0u16;
     for entry in entries {
-        let body_at = starts.map_or(used, |starts| bodies_at + starts[usize::from(count)]);
         buffer[body_at..body_at + entry.body.len()].copy_from_slice(&entry.body);
         let head = Head {
             body_crc: crc32c(&entry.body),
@@ -111,14 +87,14 @@ pub(crate) fn encode<'a>(
         let head_end = head_at + HEAD_FIXED_BYTES + entry.head.as_slice().len();
         head.write(&mut buffer[head_at..head_end], salt, entry.head.as_slice());
         head_at = head_end;
-        used += entry.body.len();
+        body_at += entry.body.len();
         count = count.checked_add(1).expect("the planner never packs more than ENTRIES_MAX");
     }
-    let bytes = used.next_multiple_of(ALIGN_BYTES);
-    buffer[used..bytes].fill(0);
+    let bytes = body_at.next_multiple_of(ALIGN_BYTES);
+    buffer[body_at..bytes].fill(0);
     header.entries = u32::from(count);
     header.heads_bytes = u32_of(heads_bytes);
-    header.used = u32_of(used);
+    header.used = u32_of(body_at);
     header.bytes = u32_of(bytes);
     header.write(buffer);
     header
@@ -129,10 +105,6 @@ impl Header {
     fn write(&self, buffer: &mut [u8]) {
         let heads_end = HEADER_BYTES + self.heads_bytes as usize;
         let heads_crc = crc32c(&buffer[HEADER_BYTES..heads_end]);
-        self.write_fields(buffer, heads_crc);
-    }
-
-    fn write_fields(&self, buffer: &mut [u8], heads_crc: u32) {
         buffer[0..4].copy_from_slice(&MAGIC);
         buffer[8..12].copy_from_slice(&heads_crc.to_le_bytes());
         buffer[12..16].copy_from_slice(&self.entries.to_le_bytes());
@@ -147,13 +119,6 @@ impl Header {
         buffer[64..72].copy_from_slice(&self.released.0.to_le_bytes());
         let header_crc = crc32c(&buffer[8..HEADER_BYTES]);
         buffer[4..8].copy_from_slice(&header_crc.to_le_bytes());
-    }
-
-    /// A page with this header and nothing else, as an erased file begins.
-    pub(crate) fn alone(&self) -> AlignedBuffer {
-        let mut page = AlignedBuffer::zeroed(ALIGN_BYTES);
-        self.write_fields(&mut page, 0);
-        page
     }
 
     /// The header at the start of `bytes`, if it is intact and belongs to this ring.
@@ -358,7 +323,7 @@ mod tests {
     fn group() -> (Vec<u8>, Header) {
         let mut buffer = vec![0xAA; 4 * ALIGN_BYTES];
         let entries = entries();
-        let written = encode(&mut buffer, header(7), entries.iter(), None);
+        let written = encode(&mut buffer, header(7), entries.iter());
         buffer.truncate(written.bytes as usize);
         (buffer, written)
     }

@@ -3,7 +3,7 @@
 use std::{
     fmt, io,
     path::{Path, PathBuf},
-    sync::{Arc, atomic::Ordering},
+    sync::Arc,
     thread::{self, JoinHandle, ThreadId},
     time::Duration,
 };
@@ -11,18 +11,15 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{
-    AppendRefused, Done, Entry, Erasure, KeptDir, KeptTurn, KeptTurns, Lsn, Replayed, Report,
-    WalConfig, WalFailed, WalOpenError, WalOpened, WalStats,
+    AppendRefused, Done, Entry, Erasure, Lsn, Replayed, WalConfig, WalFailed, WalOpenError,
+    WalOpened, WalStats,
     driver::{Driver, Threaded},
     fill,
     open::{self, Opened},
     ring::{Shape, path_of},
     shared::{Entries, Shared},
 };
-use crate::{
-    disk::{ALIGN_BYTES, Disk},
-    planted,
-};
+use crate::disk::{ALIGN_BYTES, Disk};
 
 /// A write-ahead log: an entry whose `done` was called with success survives a crash.
 ///
@@ -58,19 +55,7 @@ impl Wal {
         config: WalConfig,
         replay: &mut dyn FnMut(Replayed<'_>) -> io::Result<()>,
     ) -> Result<(Self, WalOpened), WalOpenError> {
-        Self::open_with_kept(disk, dir, &KeptDir::default(), config, replay)
-    }
-
-    /// As [`Wal::open`], for a log that may have written turns to kept files.
-    pub(crate) fn open_with_kept(
-        disk: Arc<dyn Disk>,
-        dir: &Path,
-        kept: &KeptDir,
-        config: WalConfig,
-        replay: &mut dyn FnMut(Replayed<'_>) -> io::Result<()>,
-    ) -> Result<(Self, WalOpened), WalOpenError> {
-        let Opened { shared, driver, shape, report } =
-            open::open(&disk, dir, kept, &config, replay)?;
+        let Opened { shared, driver, shape, report } = open::open(&disk, dir, &config, replay)?;
         let idle_mark = Duration::from_millis(u64::from(config.idle_mark_ms));
         let writer = spawn(dir, "wal", move || Threaded::run(driver, idle_mark))?;
         let mut filler = None;
@@ -97,19 +82,7 @@ impl Wal {
         config: WalConfig,
         replay: &mut dyn FnMut(Replayed<'_>) -> io::Result<()>,
     ) -> Result<(Self, WalDriver, WalOpened), WalOpenError> {
-        Self::open_inline_with_kept(disk, dir, &KeptDir::default(), config, replay)
-    }
-
-    /// [`Wal::open_with_kept`] without threads.
-    pub(crate) fn open_inline_with_kept(
-        disk: Arc<dyn Disk>,
-        dir: &Path,
-        kept: &KeptDir,
-        config: WalConfig,
-        replay: &mut dyn FnMut(Replayed<'_>) -> io::Result<()>,
-    ) -> Result<(Self, WalDriver, WalOpened), WalOpenError> {
-        let Opened { shared, driver, shape, report } =
-            open::open(&disk, dir, kept, &config, replay)?;
+        let Opened { shared, driver, shape, report } = open::open(&disk, dir, &config, replay)?;
         let inner = Inner { shared: Arc::clone(&shared), threads: Mutex::new(Threads::default()) };
         let driver = WalDriver { driver, shared, shape, disk, dir: dir.to_path_buf() };
         Ok((Self { inner: Arc::new(inner) }, driver, report))
@@ -125,7 +98,7 @@ impl Wal {
     /// # Panics
     /// When the entry's kind is below [`KIND_FIRST`](super::KIND_FIRST).
     pub fn append(&self, entry: Entry, done: Done) -> Result<(), AppendRefused> {
-        self.append_over(entry, Report::Done(done), 0)
+        self.append_over(entry, done, 0)
     }
 
     /// As [`Wal::append`] for a few small entries, which are queued in one step so that they do not
@@ -137,15 +110,14 @@ impl Wal {
         for (entry, _) in &entries {
             self.admit(entry, 0, usize::MAX)?;
         }
-        let entries = entries.into_iter().map(|(entry, done)| (entry, Report::Done(done)));
-        self.append_admitted(entries.collect()).map_err(|(failed, _)| AppendRefused::Failed(failed))
+        self.append_admitted(entries).map_err(|(failed, _)| AppendRefused::Failed(failed))
     }
 
     /// As [`Wal::append`], with `over_bytes` more room in the queue.
     pub(crate) fn append_over(
         &self,
         entry: Entry,
-        done: Report,
+        done: Done,
         over_bytes: usize,
     ) -> Result<(), AppendRefused> {
         self.inner.shared.append(entry, done, over_bytes)
@@ -184,56 +156,16 @@ impl Wal {
     /// later groups record that. The request ends with the process.
     pub fn erase(&self) {
         self.inner.shared.eraser.request();
-        self.kept().request_erasure();
     }
 
     /// How far [`Wal::erase`] has come.
     pub fn erasure(&self) -> Erasure {
-        let mut erasure = self.inner.shared.eraser.erasure();
-        erasure.left_bytes += self.kept().awaiting_erasure() as u64 * self.file_bytes();
-        erasure
+        self.inner.shared.eraser.erasure()
     }
 
-    /// Whether an erasure, or a kept file, needs more groups to be written and released.
-    pub(crate) fn waits_for_release(&self) -> bool {
-        let eraser = &self.inner.shared.eraser;
-        eraser.waits() || self.kept().waits_for_release(eraser.released())
-    }
-
-    pub(crate) fn kept(&self) -> &KeptTurns {
-        &self.inner.shared.kept
-    }
-
-    /// Returns a kept file that no recovery will read again, if there is one. It belongs to the log
-    /// until [`KeptTurns::has_left`]. Blocks on the disk.
-    pub(crate) fn let_go_of_kept(&self) -> io::Result<Option<KeptTurn>> {
-        let eraser = &self.inner.shared.eraser;
-        let is_planted = planted::is("kept-left-unreleased");
-        let released = if is_planted { Lsn(u64::MAX) } else { eraser.released() };
-        let Some(turn) = self.kept().oldest_released(released) else { return Ok(None) };
-        if let Some(first) = &turn.first
-            && !planted::is("kept-leaves-no-header")
-        {
-            eraser.leave_header(first)?;
-        }
-        self.kept().markers.remove(turn.id)?;
-        Ok(Some(turn))
-    }
-
-    /// The number of the current turn: it grows whenever the log moves to another file.
-    pub(crate) fn turn(&self) -> u64 {
-        self.inner.shared.turn.load(Ordering::Relaxed)
-    }
-
-    /// Makes the log move to the next file as soon as it may, even if it is idle.
-    pub(crate) fn end_turn(&self) {
-        self.inner.shared.ends_turn.store(true, Ordering::Relaxed);
-        self.inner.shared.wake();
-    }
-
-    /// The length of each file of the ring, and of each new kept file.
-    pub(crate) fn file_bytes(&self) -> u64 {
-        self.inner.shared.shape.file_bytes
+    /// Whether an erasure needs more groups to be written and released.
+    pub(crate) fn erasure_waits(&self) -> bool {
+        self.inner.shared.eraser.waits()
     }
 
     /// The log's counters.

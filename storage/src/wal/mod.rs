@@ -10,7 +10,7 @@
 //! An entry is a kind, a short head and a body. The WAL does not interpret them.
 //!
 //! `core.rs` has the rules, `format.rs` the byte format, and `recover.rs` the recovery after a
-//! restart. `erase.rs` overwrites released groups on request. `kept/` has turns outside the ring.
+//! restart. `erase.rs` overwrites released groups on request.
 
 mod caller;
 mod config;
@@ -18,27 +18,21 @@ mod core;
 mod driver;
 mod erase;
 mod fill;
-mod find;
-mod format;
+pub(crate) mod find;
+pub(crate) mod format;
 mod gather;
 mod handle;
-mod kept;
 mod open;
-mod reader;
+pub(crate) mod reader;
 mod recover;
-mod report;
-mod ring;
-mod salvage;
+pub(crate) mod ring;
+pub(crate) mod salvage;
 mod shared;
 mod stale;
 mod stats;
 mod types;
 
 pub use self::caller::{Caller, WriteTurn};
-pub(crate) use self::{
-    kept::{KeptDir, KeptId, KeptTurn, KeptTurns, Place, Stage},
-    report::Report,
-};
 pub use config::WalConfig;
 pub use erase::Erasure;
 pub use find::exists;

@@ -3,20 +3,18 @@
 //! `handle.rs` calls this for a WAL with threads and for one without.
 
 use std::{
-    collections::VecDeque,
     path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use super::{
-    Damage, KeptDir, KeptTurn, KeptTurns, Lsn, Stage, WalConfig, WalOpenError, WalOpened,
+    Lsn, WalConfig, WalOpenError, WalOpened,
     core::{Core, Limits, Start},
     driver::Driver,
     erase::Eraser,
     fill::first_bytes,
     find::{self, Ring, failed},
-    kept::{Markers, TurnFiles},
     recover::{self, Recovered, Replay, Unconfirmed},
     ring::{GROUPS_START, Shape, begin_file, finish_file, make_file, path_of, write_header},
     shared::Shared,
@@ -37,15 +35,13 @@ pub(crate) struct Opened {
 pub(crate) fn open(
     disk: &Arc<dyn Disk>,
     dir: &Path,
-    kept: &KeptDir,
     config: &WalConfig,
     replay: &mut Replay<'_>,
 ) -> Result<Opened, WalOpenError> {
     let begun = Instant::now();
     config.check()?;
     disk.create_dir_all(dir).map_err(failed("creating", dir))?;
-    let markers = Markers::new(Arc::clone(disk), dir);
-    let (recovered, turns) = recover_or_begin(&**disk, dir, kept, &markers, config, replay)?;
+    let recovered = recover_or_begin(&**disk, dir, config, replay)?;
     let Recovered { start, unconfirmed, leftovers: _, groups, entries, bytes, from, cut, damage } =
         recovered;
     if !planted::is("unsure-trusted") {
@@ -53,13 +49,7 @@ pub(crate) fn open(
             write_again(&**disk, &group)?;
         }
     }
-    let kept = KeptTurns::new(kept.dir.clone(), markers, turns);
-    let current = start.shape.file_of(start.turn);
-    let files = TurnFiles::new(dir, start.turn, current, kept.current());
-    let mut paths: Vec<_> = (0..start.files_ready).map(|index| path_of(dir, index)).collect();
-    if let Some(id) = kept.current() {
-        paths[current as usize] = kept.path(id);
-    }
+    let paths: Vec<_> = (0..start.files_ready).map(|index| path_of(dir, index)).collect();
     let writer = disk.group_writer(&paths, config.groups_in_flight);
     let writer = writer.map_err(failed("opening for writing", dir))?;
     let report = WalOpened {
@@ -77,7 +67,7 @@ pub(crate) fn open(
     let files_ready = start.files_ready;
     let first_ready = start.first_ready;
     let eraser = Eraser::new(Arc::clone(disk), dir, &start);
-    let shared = Arc::new(Shared::new(dir, config, &shape, writer.waker(), eraser, kept));
+    let shared = Arc::new(Shared::new(dir, config, &shape, writer.waker(), eraser));
     shared.release(start.released);
     shared.first_was_made(first_ready);
     shared.files_were_made(files_ready);
@@ -87,43 +77,27 @@ pub(crate) fn open(
     };
     let core = Core::new(start, limits);
     let buffer_bytes = config.group_bytes_max.next_multiple_of(ALIGN_BYTES);
-    let driver =
-        Driver::new(Arc::clone(&shared), core, writer, dir.to_path_buf(), files, buffer_bytes);
+    let driver = Driver::new(Arc::clone(&shared), core, writer, dir.to_path_buf(), buffer_bytes);
     driver.show();
     let report = WalOpened { took: begun.elapsed(), ..report };
     Ok(Opened { shared, driver, shape, report })
 }
 
-/// Recovers the log in `dir`, or creates one. Also returns the kept files that belong to it.
+/// Recovers the log in `dir`, or creates one.
 fn recover_or_begin(
     disk: &dyn Disk,
     dir: &Path,
-    kept: &KeptDir,
-    markers: &Markers,
     config: &WalConfig,
     replay: &mut Replay<'_>,
-) -> Result<(Recovered, VecDeque<KeptTurn>), WalOpenError> {
-    let Some(ring) = find::find(disk, dir)? else {
-        let recovered = begin(disk, dir, config)?;
-        let turns = kept.sort_out(disk, markers, &[], &[], &recovered.start)?;
-        return Ok((recovered, turns));
-    };
+) -> Result<Recovered, WalOpenError> {
+    let Some(ring) = find::find(disk, dir)? else { return begin(disk, dir, config) };
     warn_of_sizes(dir, &ring.shape, config);
-    let marked = markers.list().map_err(failed("listing", dir))?;
-    let given_up = kept.check_marked(disk, &marked, ring.shape.file_bytes)?;
-    let mut with_kept = ring.clone();
-    let found = kept.stand_in(disk, &mut with_kept)?;
-    let mut recovered = recover::recover(&with_kept, dir, replay)?;
-    for id in &given_up {
-        let path = id.path(&kept.dir, Stage::InLog);
-        recovered.damage.push(Damage::of_lost_file(path, recovered.start.next));
-    }
-    recovered.start.files_ready = mend(disk, dir, &ring, recovered.start.files_ready)?;
-    let turns = kept.sort_out(disk, markers, &found, &given_up, &recovered.start)?;
+    let mut recovered = recover::recover(&ring, dir, replay)?;
+    recovered.start.files_ready = mend(disk, dir, &ring)?;
     blank(disk, &recovered.leftovers)?;
     // The names of the found files may not be durable either.
     disk.sync_dir(dir).map_err(failed("syncing", dir))?;
-    Ok((recovered, turns))
+    Ok(recovered)
 }
 
 /// Creates a new ring, with only the start of its first file.
@@ -166,8 +140,8 @@ fn begin(disk: &dyn Disk, dir: &Path, config: &WalConfig) -> Result<Recovered, W
 }
 
 /// Creates files that are missing between others, and repairs damaged headers. Returns the number
-/// of files, which is at least `files_min`.
-fn mend(disk: &dyn Disk, dir: &Path, ring: &Ring, files_min: u32) -> Result<u32, WalOpenError> {
+/// of files.
+fn mend(disk: &dyn Disk, dir: &Path, ring: &Ring) -> Result<u32, WalOpenError> {
     for index in &ring.headers_damaged {
         let path = path_of(dir, *index);
         let file = path.display();
@@ -176,7 +150,7 @@ fn mend(disk: &dyn Disk, dir: &Path, ring: &Ring, files_min: u32) -> Result<u32,
         write_header(disk, &path, &ring.shape, *index).map_err(failed("mending", &path))?;
     }
     let made = (0u32..).zip(&ring.files).filter(|(_, file)| file.is_some());
-    let files = made.map(|(index, _)| index + 1).fold(files_min, u32::max);
+    let files = made.map(|(index, _)| index + 1).fold(0, u32::max);
     for (index, file) in (0..files).zip(&ring.files) {
         if file.is_none() {
             let path = path_of(dir, index);

@@ -30,7 +30,7 @@ use super::{
     find::{Ring, failed},
     format::{self, Header},
     reader::{Next, Reader},
-    ring::{GROUPS_START, path_of},
+    ring::GROUPS_START,
     salvage::{self, Lost},
 };
 use crate::planted;
@@ -494,8 +494,7 @@ impl Walk<'_> {
         for turn in self.turn + 1..=self.turn + REACH_TURNS {
             let file = shape.file_of(turn);
             let is_there = self.ring.files[file as usize].is_some();
-            // A kept file is never used for a later turn, so this is the file of the ring.
-            let place = (path_of(self.dir, file), GROUPS_START);
+            let place = (self.ring.path(turn).to_path_buf(), GROUPS_START);
             if is_there && !holds_older(file) && !places.contains(&place) {
                 places.push(place);
             }

@@ -110,7 +110,7 @@ mod tests {
             bytes: 0,
         };
         let mut bytes = vec![0; 8192];
-        let header = format::encode(&mut bytes, header, entries.iter(), None);
+        let header = format::encode(&mut bytes, header, entries.iter());
         bytes.truncate(header.bytes as usize);
         (bytes, header)
     }

@@ -15,8 +15,7 @@ use std::{
 use parking_lot::{Mutex, MutexGuard};
 
 use super::{
-    AppendRefused, Entry, KIND_FIRST, KeptTurns, Lsn, Report, WalConfig, WalFailed, WalFault,
-    WalStats,
+    AppendRefused, Done, Entry, KIND_FIRST, Lsn, WalConfig, WalFailed, WalFault, WalStats,
     caller::Callers,
     erase::Eraser,
     fill::Filler,
@@ -25,14 +24,14 @@ use super::{
 };
 use crate::disk::{SMALL_GROUP_BYTES, WakeFlag, Waker};
 
-/// A queued entry.
+/// A queued entry with its `done`.
 pub(crate) struct Waiting {
     pub(crate) entry: Entry,
-    pub(crate) done: Report,
+    pub(crate) done: Done,
 }
 
 /// Entries that are appended together.
-pub(crate) type Entries = Vec<(Entry, Report)>;
+pub(crate) type Entries = Vec<(Entry, Done)>;
 
 /// Entries in the order of their appends.
 #[derive(Default)]
@@ -49,7 +48,7 @@ pub(crate) struct Shared {
     dir: Arc<PathBuf>,
     pub(crate) entry_bytes_max: usize,
     queue_bytes_max: usize,
-    pub(crate) shape: Shape,
+    shape: Shape,
     queue: Mutex<Queue>,
     /// The bytes of entries that are not packed into a group yet.
     queued_bytes: AtomicUsize,
@@ -61,10 +60,6 @@ pub(crate) struct Shared {
     first_made: AtomicU64,
     pub(crate) filler: Filler,
     pub(crate) eraser: Eraser,
-    pub(crate) kept: KeptTurns,
-    /// The current turn, and whether the user wants it to end.
-    pub(crate) turn: AtomicU64,
-    pub(crate) ends_turn: AtomicBool,
     /// Ends a wait for the disk.
     waker: Arc<dyn Waker>,
     /// Ends a wait with nothing in flight, which costs less.
@@ -89,7 +84,6 @@ impl Shared {
         shape: &Shape,
         waker: Arc<dyn Waker>,
         eraser: Eraser,
-        kept: KeptTurns,
     ) -> Self {
         let group_bytes_max =
             usize::try_from(shape.group_bytes_max()).expect("a file is at most 1 GiB");
@@ -110,9 +104,6 @@ impl Shared {
             first_made: AtomicU64::new(0),
             filler: Filler::default(),
             eraser,
-            kept,
-            turn: AtomicU64::new(0),
-            ends_turn: false.into(),
             waker,
             rest: WakeFlag::default(),
             rests: false.into(),
@@ -125,7 +116,7 @@ impl Shared {
     pub(crate) fn append(
         &self,
         entry: Entry,
-        done: Report,
+        done: Done,
         over_bytes: usize,
     ) -> Result<(), AppendRefused> {
         let mut queue = self.queue.lock();

@@ -126,16 +126,6 @@ impl Stale {
         self.go_on();
     }
 
-    /// The log is about to write group `lsn` to a kept file.
-    pub(crate) const fn writing_elsewhere(&mut self, lsn: Lsn) {
-        self.next = lsn.next();
-    }
-
-    /// No recovery reads the groups below this one, even if one group is damaged.
-    pub(crate) const fn released(&self) -> Lsn {
-        self.recorded[0]
-    }
-
     /// A group is durable which records that those below `released` are released.
     pub(crate) const fn durable(&mut self, released: Lsn) {
         self.recorded = [self.recorded[1], released];
@@ -143,7 +133,7 @@ impl Stale {
 
     /// Whether an erasure needs more groups to be written and released.
     pub(crate) fn waits(&self) -> bool {
-        self.erasure.as_ref().is_some_and(|erasure| self.released() < erasure.below)
+        self.erasure.as_ref().is_some_and(|erasure| self.recorded[0] < erasure.below)
             && !planted::is("unreleased-erased")
     }
 

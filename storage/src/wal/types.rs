@@ -217,7 +217,7 @@ pub struct Damage {
 
 impl Damage {
     /// A file is lost, and the log continues with group `next`. Nothing says what the file had.
-    pub(super) const fn of_lost_file(file: PathBuf, next: Lsn) -> Self {
+    pub(crate) const fn of_lost_file(file: PathBuf, next: Lsn) -> Self {
         Self {
             first: next,
             last: next,

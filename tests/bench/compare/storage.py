@@ -1,4 +1,4 @@
-"""The storage engine beside Kafka, and beside itself without direct writes and kept files."""
+"""The storage engine beside Kafka, and beside itself without direct writes."""
 
 import contextlib
 import os
@@ -18,7 +18,7 @@ class WalrusTwice(Walrus):
     """Every batch goes through the write-ahead log, and then to its segment file."""
 
     name = WALRUS_TWICE
-    settings = "storage: { direct-writes: false, keep-log-files: never }\n"
+    settings = "storage: { direct-writes: false }\n"
 
 
 class WalrusTwiceCluster(cluster.WalrusCluster):
@@ -82,7 +82,7 @@ def mixed_retention(bench: lines.Bench) -> dict[str, object]:
 
 
 def space_per_live_byte(folder: pathlib.Path) -> float:
-    """The blocks of segments and kept files, for each byte of a segment. The ring has a fixed size."""
+    """The blocks of segment files, for each byte of a segment. The ring has a fixed size."""
     blocks = live = 0
     for path in folder.rglob("0*"):
         # The broker deletes files meanwhile.

@@ -12,14 +12,13 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use walrus_testing::{
     process,
-    wait::{PATIENCE, eventually, until},
+    wait::{PATIENCE, eventually},
 };
 use walrus_tests::{
     Addresses, Cluster, Node, NodeSettings,
     clocks::Clocks,
     command, folder,
     lab::{self, Lab},
-    load::Load,
     released::{Release, V0_1, V0_2, V0_3, V0_4},
     text::TextClient,
 };
@@ -216,21 +215,6 @@ fn before_the_upgrade_is_finished_a_disk_is_drained_without_an_operation() -> Re
     ensure!(!prints(&cluster, "op list --all")?.contains("drain_disk"));
     contents::compare(&cluster, &data.description)?;
     Ok(())
-}
-
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
-fn no_file_of_the_log_is_kept_before_the_upgrade_is_finished() -> Result<()> {
-    let data = Data::unpack(V0_3, "one")?;
-    let cluster = data.start(NodeSettings::with("storage: { keep-log-files: always }"))?;
-    let kept = cluster.node(1).data_dir().join("node_1/user_data/kept");
-    let load = Load::with_rate(&cluster.client(), "busy", 1, 300)?;
-    // Three seconds of it. A node that may keep files makes the first one within a second.
-    load.until_more(900)?;
-    ensure!(!kept.try_exists()?, "a node at feature level 3 keeps files");
-    cluster.ctl(&["cluster", "upgrade", "finish", "--yes"])?;
-    until("kept files", || kept.try_exists().is_ok_and(|is_there| is_there))?;
-    load.verify(&cluster.client()).map(drop)
 }
 
 #[test]

@@ -14,9 +14,8 @@ pub enum Gc {
     /// segment, its files are kept for a grace time while the disk has room (KEPT). Then they are
     /// removed; the disk space is free when no reader has them open.
     ///
-    /// Batches of busy partitions may be stored in files of the write-ahead log (WAL FILES).
-    /// Deleted batches still take space (DEAD) until the other batches in the file are deleted or
-    /// copied to segment files.
+    /// A node of version 0.4.0 also reports the files of its write-ahead log that it keeps as the
+    /// home of batches (WAL FILES), and the deleted batches in them (DEAD).
     #[command(after_help = "\
 Examples:
   walrusctl gc status

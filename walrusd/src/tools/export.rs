@@ -1,5 +1,5 @@
-//! `walrusd storage export`: the batches of one `.log` or `.pruned` file, with those that lie in kept
-//! files. It takes no lock, so the node may rename or delete any of these files meanwhile.
+//! `walrusd storage export`: the batches of one `.log` or `.pruned` file, with those that version
+//! 0.4.0 has in kept files. It takes no lock, so the node may rename or delete any of these files meanwhile.
 
 use std::{
     ffi::OsStr,
@@ -34,7 +34,7 @@ const WINDOW_BYTES_MAX: usize = BATCH_BYTES_MAX + HEADER_BYTES;
 const RETRIES_MAX: u32 = 25;
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 
-/// Opens the file with the kept files that exist now.
+/// Opens the file as it is now.
 type Open<'a> = &'a dyn Fn() -> io::Result<Arc<dyn DiskFile>>;
 
 /// What was written.
@@ -79,8 +79,8 @@ pub(super) fn run(file: &Path, to: Option<&Path>, out: &mut Out<'_>) -> Result<V
     // If standard error is closed, the exit status remains.
     drop(writeln!(
         process::stderr(),
-        "DAMAGED: only the first {} bytes of {} were exported: {why}\n  next: export it from its \
-         place in the node's directory, beside its .extents file, or export another replica",
+        "DAMAGED: only the first {} bytes of {} were exported: {why}\n  next: export another \
+         replica; a file of version 0.4.0 must be in its place in the node's directory",
         exported.bytes,
         printable(&name)
     ));
@@ -135,7 +135,7 @@ fn copy(open: Open<'_>, pause: Duration, to: &mut dyn io::Write) -> io::Result<E
             {
                 window.resize(needed, 0);
             }
-            // The batches of a kept file that was renamed since the last `open` read as zeros.
+            // The batches of a kept file that was removed since the last `open` read as zeros.
             Err(_) if retries < RETRIES_MAX => {
                 retries += 1;
                 std::thread::sleep(pause);

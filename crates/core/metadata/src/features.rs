@@ -177,8 +177,8 @@ pub enum Feature {
     /// A node that is asked to copy a segment of which it is a replica checks its file, and has
     /// damage healed. Older nodes may fail such a request for ever.
     ReplicaChecks,
-    /// Files of the write-ahead log are kept as the home of their batches, and the files of these
-    /// segments have holes.
+    /// Version 0.4.0 keeps files of the write-ahead log as the home of their batches. Later versions
+    /// migrate them.
     KeptFiles,
     /// Partitions are pinned to nodes, each with its own replication factor, and topics prefer racks
     /// for their leaders.

@@ -68,7 +68,7 @@ pub struct SelfStatus {
     /// A partition whose compaction keeps failing, and why.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compaction_problem: Option<String>,
-    /// Why the node cannot erase deleted records in its write-ahead log, or free a kept file, now.
+    /// Why the node cannot erase deleted records in its write-ahead log now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub erasure_problem: Option<String>,
     /// Why the node cannot write to the bucket now.

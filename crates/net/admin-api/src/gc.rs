@@ -21,7 +21,7 @@ pub const NEXT_MAX: usize = 8;
 pub struct GcView {
     /// Segments whose files were deleted since the node started.
     pub freed_segments: u64,
-    /// Bytes of these files. Those in `wal_files` count as its `dead_bytes` until they are free.
+    /// Bytes of these files.
     pub freed_bytes: u64,
     /// Bytes deleted per second, on average over the last minutes; missing until the node can tell.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -51,7 +51,7 @@ pub struct GcView {
     /// if the node is too old to report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kept: Option<Kept>,
-    /// Missing if the node has none.
+    /// Deprecated. Only a node of version 0.4.0 that has kept files reports it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wal_files: Option<WalFiles>,
     /// Missing if the node is too old to compact.
@@ -100,7 +100,7 @@ pub struct Kept {
     pub keep_ms: u64,
 }
 
-/// Files of the write-ahead log that are kept as the home of their batches.
+/// Files of the write-ahead log that version 0.4.0 keeps as the home of their batches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 pub struct WalFiles {
     pub files: u64,

@@ -8,13 +8,12 @@ use std::time::Instant;
 use tracing::{debug, warn};
 use walrus_admin_api::gc::{
     GcView, HELD_MAX, HeldSegment, Holder, Kept, LEFTOVERS_MAX, Leftover, Purpose, RetentionPause,
-    WalFiles,
 };
 use walrus_controller::retention::clock::Pause;
 use walrus_metadata::Metadata;
 use walrus_storage::{
     segment,
-    store::{DeletionStats, KeptStats, PrunedHeld, Removal, RetainedLimit, Store},
+    store::{DeletionStats, PrunedHeld, Removal, RetainedLimit},
 };
 use walrus_types::{PartitionIndex, TimestampMs, TopicId, TopicPartition};
 
@@ -23,8 +22,7 @@ use crate::{Broker, disk, disk::Space};
 /// Whether files of expired segments are kept for a while, which they are while the disk has room.
 /// Reads the state of the file system.
 pub fn keeps_pruned(broker: &Broker) -> bool {
-    let freeing_bytes = broker.store.each().map(|store| freeing_bytes(&store)).sum();
-    let limit = keep_limit(broker, disk::space(broker), freeing_bytes);
+    let limit = keep_limit(broker, disk::space(broker));
     broker.settings().config.segments.pruned_keep_ms > 0 && limit.bytes_missing == 0
 }
 
@@ -32,9 +30,7 @@ pub fn keeps_pruned(broker: &Broker) -> bool {
 /// the disk.
 pub fn spare(broker: &Broker) {
     for disk in broker.store.members() {
-        // In this order: bytes that become free in between count twice, and not as missing.
-        let freeing_bytes = freeing_bytes(&disk.store);
-        let limit = keep_limit(broker, disk::space_of(&disk), freeing_bytes);
+        let limit = keep_limit(broker, disk::space_of(&disk));
         match disk.store.delete_retained(limit) {
             Ok(0) => {}
             Ok(segments) => debug!(segments, "deleted files of expired segments"),
@@ -43,38 +39,19 @@ pub fn spare(broker: &Broker) {
     }
 }
 
-/// About how many bytes are deleted, and will be free as soon as the store has copied the batches
-/// beside them out of its kept files. Other dead bytes, such as padding, may never become free.
-fn freeing_bytes(store: &Store) -> u64 {
-    let erasure = store.wal_erasure();
-    if erasure.problem.is_some() {
-        return 0;
-    }
-    store.kept_stats().dead_bytes.min(erasure.left_bytes)
-}
-
-fn keep_limit(broker: &Broker, space: Option<Space>, freeing_bytes: u64) -> RetainedLimit {
+fn keep_limit(broker: &Broker, space: Option<Space>) -> RetainedLimit {
     let keep_ms = broker.settings().config.segments.pruned_keep_ms;
     let since = TimestampMs(broker.clock.now().0.saturating_sub_unsigned(keep_ms));
-    limit(since, space, broker.config.storage.disk_reserve_bytes, freeing_bytes)
+    limit(since, space, broker.config.storage.disk_reserve_bytes)
 }
 
 /// Files of expired segments may use a tenth of the disk while another tenth is free, and at least
 /// twice the reserve that producers cannot use.
-///
-/// `freeing_bytes` count for that tenth, or each check would delete as much again until they are
-/// free. They do not count near the reserve, where the copy that frees them needs room itself.
-fn limit(
-    since: TimestampMs,
-    space: Option<Space>,
-    reserve_bytes: u64,
-    freeing_bytes: u64,
-) -> RetainedLimit {
+fn limit(since: TimestampMs, space: Option<Space>, reserve_bytes: u64) -> RetainedLimit {
     let Some(Space { total_bytes, free_bytes, .. }) = space else {
         return RetainedLimit { since, bytes_max: u64::MAX, bytes_missing: 0 };
     };
-    let free_min =
-        (total_bytes / 10).saturating_sub(freeing_bytes).max(reserve_bytes.saturating_mul(2));
+    let free_min = (total_bytes / 10).max(reserve_bytes.saturating_mul(2));
     let bytes_missing = free_min.saturating_sub(free_bytes);
     RetainedLimit { since, bytes_max: total_bytes / 10, bytes_missing }
 }
@@ -94,11 +71,6 @@ fn kept(broker: &Broker) -> Option<Kept> {
         oldest_ms: stats.oldest.map(|at| age(at).unwrap_or(0)),
         keep_ms: broker.settings().config.segments.pruned_keep_ms,
     })
-}
-
-fn wal_files(broker: &Broker) -> Option<WalFiles> {
-    let KeptStats { files, bytes, dead_bytes, .. } = broker.store.kept_stats();
-    (files > 0).then_some(WalFiles { files, bytes, dead_bytes })
 }
 
 /// Deleted and undeletable files of this broker. May block on the disk.
@@ -125,7 +97,7 @@ pub fn view(broker: &Broker, gone: &DeletionStats, metadata: &Metadata) -> GcVie
         look: broker.gc.look(now),
         pause: pause(broker),
         kept: kept(broker),
-        wal_files: wal_files(broker),
+        wal_files: None,
         compaction: Some(broker.compactions.view()),
     }
 }
@@ -198,17 +170,8 @@ mod tests {
         ] {
             let of =
                 |(total_bytes, free_bytes)| Space { total_bytes, free_bytes, reserved_bytes: 0 };
-            let found = limit(since, space.map(of), reserve_bytes, 0);
+            let found = limit(since, space.map(of), reserve_bytes);
             assert_eq!(found, RetainedLimit { since, bytes_max, bytes_missing }, "{space:?}");
-        }
-    }
-
-    #[test]
-    fn nothing_more_is_deleted_for_space_that_is_about_to_be_free_except_near_the_reserve() {
-        for (free_bytes, freeing_bytes, expected) in [(70, 10, 20), (70, 30, 0), (15, 500, 5)] {
-            let space = Space { total_bytes: 1_000, free_bytes, reserved_bytes: 0 };
-            let found = limit(TimestampMs(5), Some(space), 10, freeing_bytes);
-            assert_eq!(found.bytes_missing, expected, "{free_bytes} free, {freeing_bytes} soon");
         }
     }
 }

@@ -1,69 +1,76 @@
-//! Tells the store which files of its write-ahead logs it keeps, and for which topics.
+//! The kept files of version 0.4.0 that a start has left, because no segment's file took some of their
+//! batches. Most of these batches were deleted just before the upgrade, which only the metadata knows.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, path::Path};
 
-use walrus_config::{KeepLogFiles, topic::TopicConfig};
-use walrus_storage::store::{Keeping, KeptTopics};
+use tracing::{info, warn};
+use walrus_metadata::{Metadata, ReplicaId, Segment, SegmentKey};
+use walrus_storage::store::{LeftFile, Member, Store};
+use walrus_types::SegmentId;
 
 use crate::Broker;
 
-const CLEANUP_POLICY: &str = "cleanup.policy";
-
-/// Applies `storage.keep-log-files`. Older versions would take the holes in segment files for
-/// damage, so the data directory must reject them before this is called.
-pub fn allow(broker: &Broker) {
-    let keeping = match broker.config.storage.keep_log_files {
-        KeepLogFiles::Auto => Keeping::WhenHot,
-        KeepLogFiles::Never => Keeping::Never,
-        KeepLogFiles::Always => Keeping::Always,
-    };
-    // Not even a weak reference to the broker: if the store's thread held the last strong one for a
-    // moment, it would close the store and wait for itself.
-    let settings = Arc::clone(&broker.settings);
-    let topics: KeptTopics = Arc::new(move |id| {
-        let metadata = settings.metadata();
-        let Some(topic) = metadata.topic(id) else { return false };
-        may_stay(&topic.name, topic.configs(), &settings.now().topics)
-    });
-    broker.store.set_keeping(keeping, &topics);
+/// The files with batches that this node may need. Does not access the disk.
+pub fn needed(broker: &Broker) -> Vec<LeftFile> {
+    let metadata = broker.metadata();
+    let is_deleted = |id: &SegmentId| is_deleted(&metadata, broker.replica_id(), *id);
+    let mut files: Vec<_> = broker.store.each().flat_map(|store| store.left_files()).collect();
+    files.retain(|file| file.is_damaged || !file.segments.iter().all(is_deleted));
+    files
 }
 
-/// Whether the batches of a topic may stay in kept files. Segments of internal and compacted topics
-/// are soon replaced, and each time the batches beside theirs would have to be copied.
-fn may_stay(name: &str, configs: &BTreeMap<String, String>, defaults: &TopicConfig) -> bool {
-    // The store asks often, so the other configs are not parsed.
-    let mut policy = BTreeMap::new();
-    if let Some(value) = configs.get(CLEANUP_POLICY) {
-        policy.insert(CLEANUP_POLICY.to_owned(), value.clone());
-    }
-    !name.starts_with("__") && !defaults.with(&policy).cleanup.compact
-}
-
-#[cfg(test)]
-mod tests {
-    use walrus_config::Config;
-
-    use super::*;
-    use crate::{GROUPS_TOPIC, TRANSACTIONS_TOPIC};
-
-    #[test]
-    fn batches_of_internal_and_compacted_topics_do_not_stay_in_kept_files() {
-        for (name, policy, compacts_by_default, expected) in [
-            ("orders", None, false, true),
-            ("orders", None, true, false),
-            ("orders", Some("delete"), true, true),
-            ("orders", Some("compact"), false, false),
-            ("orders", Some("compact,delete"), false, false),
-            (GROUPS_TOPIC, None, false, false),
-            (TRANSACTIONS_TOPIC, Some("delete"), false, false),
-        ] {
-            let mut defaults = TopicConfig::defaults(&Config::default());
-            defaults.cleanup.compact = compacts_by_default;
-            let mut configs = BTreeMap::new();
-            if let Some(policy) = policy {
-                configs.insert(CLEANUP_POLICY.to_owned(), policy.to_owned());
+/// Deletes the files whose batches are all deleted, or on another disk. Blocks on the disks.
+pub(crate) fn delete_unneeded(broker: &Broker) {
+    for Member { path: disk, store, .. } in broker.store.members() {
+        store.forget_missing_left_files();
+        for file in store.left_files() {
+            let metadata = broker.metadata();
+            let is_unneeded = |id: &SegmentId| {
+                is_deleted(&metadata, broker.replica_id(), *id)
+                    || has_moved(broker, &metadata, &disk, *id)
+            };
+            if file.is_damaged || !file.segments.iter().all(is_unneeded) {
+                continue;
             }
-            assert_eq!(may_stay(name, &configs, &defaults), expected, "{name} {policy:?}");
+            let path = file.path.display();
+            match store.delete_left_file(&file) {
+                Ok(()) => info!(file = %path, "deleted a kept file that had only deleted records"),
+                Err(why) => warn!(file = %path, %why, "cannot delete a kept file now; will retry"),
+            }
         }
     }
+}
+
+/// Whether the metadata explains why this node has no file of the segment.
+fn is_deleted(metadata: &Metadata, me: ReplicaId, id: SegmentId) -> bool {
+    if metadata.topic(id.partition.topic).is_none() {
+        // Version 0.4.0 did not record which topics it has deleted.
+        return metadata.may_have_deleted_topics();
+    }
+    let Some(chain) = metadata.partition(id.partition) else { return false };
+    let key = SegmentKey::from(id);
+    if id.epoch >= chain.open().key.epoch || chain.gaps().get(&key).is_some() {
+        return false;
+    }
+    if chain.contains(key) {
+        // Other nodes or the bucket have it.
+        return !chain.is_member(key, me);
+    }
+    // A segment that a cut has dropped is neither expired nor replaced.
+    let is_replaced = match chain.segment_at(id.base) {
+        Some(Segment::Sealed(other, sealed)) => other.revision > 0 || sealed.is_folded(),
+        Some(Segment::Open(_)) | None => false,
+    };
+    id.base < chain.log_start() || id.revision > 0 || is_replaced
+}
+
+/// Whether another disk than `disk` has all of a sealed segment.
+fn has_moved(broker: &Broker, metadata: &Metadata, disk: &Path, id: SegmentId) -> bool {
+    let sealed = metadata.partition(id.partition).and_then(|chain| chain.sealed().get(&id.into()));
+    let Some(sealed) = sealed else { return false };
+    let sizes = BTreeMap::from([(id, sealed.bytes)]);
+    let has_all = |other: &Store| {
+        other.complete_segments(id.partition, &sizes).is_ok_and(|complete| !complete.is_empty())
+    };
+    broker.store.members().iter().any(|other| other.path != disk && has_all(&other.store))
 }

@@ -21,13 +21,11 @@ const WAL_FILES_MAX: u64 = 1000;
 /// The size of a WAL file is a multiple of this.
 const WAL_ALIGN: u64 = MIB;
 
-/// Which files of the WAL are kept as the home of their batches.
+/// The values of `storage.keep-log-files`, which has no effect since version 0.5.0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KeepLogFiles {
-    /// Those that a few busy partitions fill.
     Auto,
     Never,
-    /// All, for tests.
     Always,
 }
 
@@ -168,8 +166,7 @@ impl Section for StorageConfig {
                 "Write rate from which segment files bypass the page cache, in bytes a second; 0: \
                  always",
                 "Bypassing the page cache saves CPU time, but the first lagging consumer then \
-                 reads from the disk. Raise the rate if that read is too slow. From this rate on, \
-                 the node also keeps files of the write-ahead log.",
+                 reads from the disk. Raise the rate if that read is too slow.",
                 bytes(past_cache_bytes_per_s, 0..=1024 * GIB),
             ),
             Setting::new(
@@ -218,11 +215,9 @@ fn of_writing_once<'a>(direct: &'a mut bool, keep: &'a mut KeepLogFiles) -> [Set
         ),
         Setting::new(
             "storage.keep-log-files",
-            "Keep batches in the files of the write-ahead log, so that each batch is written \
-             only once",
-            "With auto, files that a few busy partitions fill are kept. Set never on spinning \
-             disks and on volumes with few IOPS, where old records in such files are slow to \
-             read; always is for tests.",
+            "Deprecated, and has no effect",
+            "A node keeps no files of its write-ahead log. To write less, raise the batch.size of \
+             producers, or set storage.wal-dir.",
             parsed(keep, "auto, never or always"),
         ),
     ]

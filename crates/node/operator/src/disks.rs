@@ -16,7 +16,7 @@ use walrus_broker::{
     Broker,
     ask::{self, Reply, Request, Service},
     disks::only_replicas,
-    node_events,
+    kept_files, node_events,
 };
 use walrus_diagnosis::health::reported;
 use walrus_host::spawn_blocking;
@@ -201,5 +201,22 @@ pub(crate) fn findings(broker: &Broker) -> Vec<Finding> {
     let only = only_replicas(&broker.metadata(), broker.replica_id(), lost);
     let each = disks.iter().filter_map(|disk| reported::disk(node, disk));
     let unused = broker.disks.waits_for_level().then(|| reported::disks_unused(node));
+    let each = each.chain(kept_files_left(broker));
     each.chain(reported::records_on_lost_disk(node, &only)).chain(unused).collect()
+}
+
+fn kept_files_left(broker: &Broker) -> Option<Finding> {
+    let metadata = broker.metadata();
+    let mut files = Vec::new();
+    let mut partitions = BTreeSet::new();
+    for file in kept_files::needed(broker) {
+        files.push(file.path.display().to_string());
+        for id in file.segments.iter().map(|segment| segment.partition) {
+            let name = metadata.topic(id.topic).map(|topic| topic.name.to_string());
+            let name = name.unwrap_or_else(|| id.topic.to_string());
+            partitions.insert(format!("{name}/{}", id.partition));
+        }
+    }
+    let partitions: Vec<_> = partitions.into_iter().collect();
+    reported::kept_files_left(broker.identity.node, &files, &partitions)
 }

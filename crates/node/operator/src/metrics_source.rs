@@ -51,7 +51,6 @@ fn read(operator: &Operator) -> NodeFacts {
         records_wal: Some(stats.wal),
         raft_wal: Some(operator.broker.raft.wal_stats()),
         unerased_bytes: Some(operator.broker.store.wal_erasure().left_bytes),
-        kept_files: Some(operator.broker.store.kept_stats()),
         hot_tail_bytes: Some(stats.tail_bytes),
         hot_tail_bytes_max: Some(operator.broker.disks.hot_tail_bytes_max()),
         disk_free_bytes: space(&operator.broker).map(|space| space.free_bytes),

@@ -47,11 +47,6 @@ impl GroupWriter for SimWriter {
         Ok(())
     }
 
-    fn replace_file(&mut self, file: usize, path: &Path) -> io::Result<()> {
-        self.files[file] = self.disk.open_file(path, OpenMode::ReadWrite)?;
-        Ok(())
-    }
-
     fn submit(
         &mut self,
         ticket: u64,

@@ -23,7 +23,7 @@ use crate::{
         Removal,
         segment::{index::Spot, sizes::in_file},
     },
-    wal::{AppendRefused, Done, Entry, Lsn, Report, Wal},
+    wal::{AppendRefused, Done, Entry, Lsn, Wal},
 };
 
 /// Small batches are written directly only if this much of them waits. Less is no backlog, but the few
@@ -45,7 +45,7 @@ pub(crate) struct QueuedBatch {
 /// An entry that waits.
 pub(super) struct Waiting<S> {
     pub(super) entry: Entry,
-    pub(super) done: Report,
+    pub(super) done: Done,
     pub(super) batch: Option<(S, QueuedBatch)>,
     is_wanted: bool,
 }
@@ -169,14 +169,14 @@ impl<S: Clone + Send + 'static> DirectQueue<S> {
 
     /// Appends an entry to the WAL, behind all earlier ones.
     pub(crate) fn log(&self, entry: Entry, done: Done) -> Result<(), AppendRefused> {
-        self.enqueue(self.queued.lock(), entry, Report::Done(done), None)
+        self.enqueue(self.queued.lock(), entry, done, None)
     }
 
     /// As [`DirectQueue::log`] for a batch, which may be written directly.
     pub(crate) fn log_batch(
         &self,
         entry: Entry,
-        done: Report,
+        done: Done,
         batch: (&S, QueuedBatch),
     ) -> Result<(), AppendRefused> {
         self.enqueue(self.queued.lock(), entry, done, Some(batch))
@@ -202,14 +202,14 @@ impl<S: Clone + Send + 'static> DirectQueue<S> {
             // Under the lock, so that removals become durable in the order of their numbers.
             return self.wal.append(entry, done);
         }
-        self.enqueue(queued, entry, Report::Done(done), None)
+        self.enqueue(queued, entry, done, None)
     }
 
     fn enqueue(
         &self,
         mut queued: MutexGuard<'_, Queued<S>>,
         entry: Entry,
-        done: Report,
+        done: Done,
         batch: Option<(&S, QueuedBatch)>,
     ) -> Result<(), AppendRefused> {
         let least = if queued.stop { None } else { queued.least_bytes() };

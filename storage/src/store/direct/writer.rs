@@ -33,7 +33,7 @@ use crate::{
         unsynced::failed,
         write_rate::WriteRate,
     },
-    wal::{Done, Entry, Report, WalStats},
+    wal::{Done, Entry, WalStats},
 };
 
 type Queued = queue::Queued<Arc<Segment>>;
@@ -175,7 +175,7 @@ impl DirectWriter {
                 let is_left_out = planted::is("direct-unannounced");
                 let entry =
                     if is_left_out { entry::mark() } else { entry::announce(id, first.spot) };
-                Some((entry, Report::Done(self.on_announced(id))))
+                Some((entry, self.on_announced(id)))
             })
             .collect();
         let count = entries.len();
@@ -310,7 +310,7 @@ impl DirectWriter {
         }
         let mut queued = self.shared.direct.queued.lock();
         let Queued { waiting, bytes, stats, .. } = &mut *queued;
-        let mut passed: Vec<(Entry, Report)> = Vec::with_capacity(entries);
+        let mut passed: Vec<(Entry, Done)> = Vec::with_capacity(entries);
         for Waiting { mut entry, done, batch, .. } in waiting.drain(..entries) {
             *bytes -= entry.bytes();
             if let Some((segment, batch)) = batch
@@ -326,19 +326,19 @@ impl DirectWriter {
         }
         if ends_hold && let Some((entry, done)) = passed.pop() {
             let shared = Arc::clone(&self.shared);
-            let done = Report::Placed(Box::new(move |result, place| {
+            let done: Done = Box::new(move |result| {
                 if result.is_ok() {
                     shared.direct.queued.lock().announced.end_round();
                 }
-                done.send(result, place);
-            }));
+                done(result);
+            });
             passed.push((entry, done));
         }
         let refused = self.shared.wal.append_admitted(passed);
         drop(queued);
         if let Err((why, entries)) = refused {
             for (_, done) in entries {
-                done.send(Err(why.clone()), None);
+                done(Err(why.clone()));
             }
         }
     }

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     store::{direct::QueuedBatch, entry, reserve::Use, shared::Shared},
-    wal::{AppendRefused, Done, Place, Report},
+    wal::{AppendRefused, Done},
 };
 
 /// How far admitted batches may exceed the limits of the hot tail and of the WAL's queue.
@@ -188,7 +188,7 @@ impl Segment {
             self.shared.present.add([segment]);
         }
         let work = self.work(state);
-        work.tail.push_back(TailBatch { spot, bytes: batch, place: None });
+        work.tail.push_back(TailBatch { spot, bytes: batch });
         work.index.note(spot);
         work.touched = true;
         if let Some(known) = &mut state.known {
@@ -199,23 +199,23 @@ impl Segment {
         Ok(end.offset)
     }
 
-    fn on_durable(self: &Arc<Self>, position: u64, bytes: u64, done: Done) -> Report {
+    fn on_durable(self: &Arc<Self>, position: u64, bytes: u64, done: Done) -> Done {
         let segment = Arc::clone(self);
-        let since = (!self.is_copy()).then(Instant::now);
-        Report::Placed(Box::new(move |result, place| {
+        let since = (!self.is_copy.load(Relaxed)).then(Instant::now);
+        Box::new(move |result| {
             segment.shared.budget.dequeued(bytes);
             if let Some(since) = since {
                 segment.shared.background.appended(bytes, since);
             }
             if let Ok(lsn) = &result {
                 segment.shared.progress.durable_up_to(*lsn);
-                segment.made_durable(position, place);
+                segment.made_durable(position);
             }
             done(result);
-        }))
+        })
     }
 
-    fn made_durable(self: &Arc<Self>, position: u64, place: Option<Place>) {
+    fn made_durable(self: &Arc<Self>, position: u64) {
         let mut state = self.state.lock();
         if state.pruned {
             return;
@@ -224,9 +224,6 @@ impl Segment {
         // Only durable batches can be truncated, so this never moves back.
         let bytes = position - work.durable;
         work.durable = position;
-        if let Some(place) = place {
-            work.placed(position, place);
-        }
         // Added before the writer can see the batch, because the writer subtracts it again.
         self.shared.progress.add_durable(bytes);
         let is_listed = work.dirty;

@@ -18,7 +18,7 @@ use super::{
     state_file,
     unreadable::read_readable,
 };
-use crate::disk::{DiskFile, OpenMode};
+use crate::disk::{Aligned, DiskFile as _, OpenMode};
 
 /// The size of one read, unless a batch is larger.
 const STEP_BYTES: usize = 1 << 20;
@@ -63,7 +63,7 @@ pub enum SideFile {
 pub struct Check {
     segment: Arc<Segment>,
     /// `None` when the file does not exist.
-    file: Option<Arc<dyn DiskFile>>,
+    file: Option<Aligned>,
     next: Boundary,
     end: Boundary,
     /// Whether `end` has the right offset.
@@ -99,9 +99,9 @@ impl Segment {
 
     fn check_up_to(self: &Arc<Self>, end: Spot, end_damaged: bool) -> Result<Check, ReadError> {
         let path = path::file(&self.shared.dir, self.id, FileKind::Log);
-        let file = match self.shared.kept.open_for_check(&path) {
+        let file = match self.shared.disk.open_direct(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-            opened => Some(opened.map_err(|source| self.io_error(source))?),
+            opened => Some(Aligned(opened.map_err(|source| self.io_error(source))?)),
         };
         let mut end = Boundary { offset: end.offset, position: end.position };
         if end_damaged && let Some(file) = &file {
@@ -160,8 +160,9 @@ impl Segment {
         let log = path::file(dir, self.id, FileKind::Log);
         let created = disk.open(&log, OpenMode::Create);
         drop(not_deleted);
-        let written = created.and_then(|_| {
-            self.shared.kept.heal(&log, batches, at.position)?;
+        let written = created.and_then(|file| {
+            file.write_at(batches, at.position)?;
+            file.sync()?;
             disk.sync_dir(&path::partition_dir(dir, self.id.partition))
         });
         // The open file may be one that was deleted by hand.
@@ -255,7 +256,7 @@ impl Check {
         let mut wanted = STEP_BYTES;
         loop {
             self.window.resize(wanted.min(in_memory(limit - start)), 0);
-            let read = read_readable(&**file, &mut self.window, start)?;
+            let read = read_readable(file, &mut self.window, start)?;
             let stopped = loop {
                 let rest = &self.window[in_memory(self.next.position - start)..read];
                 match judge(rest, self.next.offset, epoch, limit - self.next.position) {
@@ -275,7 +276,7 @@ impl Check {
             }
         }
         let end = self.is_end_known.then_some(self.end.offset);
-        let next = Log { file: &**file, epoch, limit, end }.next_good(self.next.offset, start)?;
+        let next = Log { file, epoch, limit, end }.next_good(self.next.offset, start)?;
         let may_note_more = self.found.damaged.len() + 1 < DAMAGED_MAX;
         match next {
             Some((offset, position)) if may_note_more => {

@@ -265,11 +265,7 @@ impl Segment {
         }
         drop(state);
         self.shared.budget.forget(evicted, 0);
-        if stores_index {
-            return Swept::StoreIndex;
-        }
-        self.shared.free_extents(self.id);
-        Swept::Idle
+        if stores_index { Swept::StoreIndex } else { Swept::Idle }
     }
 
     /// Marks the segment as pruned. From now on nothing of it is written.

@@ -6,10 +6,7 @@
 
 use std::{
     fmt,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, atomic::AtomicBool},
 };
 
 use bytes::Bytes;
@@ -244,15 +241,6 @@ impl Segment {
         Ok(())
     }
 
-    pub(crate) fn shared(&self) -> &Shared {
-        &self.shared
-    }
-
-    /// See [`Segment::mark_as_copy`].
-    pub(crate) fn is_copy(&self) -> bool {
-        self.is_copy.load(Ordering::Relaxed)
-    }
-
     /// Whether it is known to have batches. Does not read the disk.
     pub(crate) fn has_batches(&self) -> bool {
         self.state.lock().known.is_some_and(|known| known.end.position > 0)
@@ -331,7 +319,6 @@ impl Drop for Segment {
             let end = known.end.position;
             self.shared.budget.forget(work.tail_bytes(end), end - work.written);
         }
-        self.shared.free_extents(self.id);
         self.shared.forget(self.id);
     }
 }

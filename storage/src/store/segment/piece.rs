@@ -13,7 +13,7 @@ use super::{
     sizes::{in_file, in_memory},
     state::{Digest, Work},
 };
-use crate::{disk::ALIGN_BYTES, wal::Place};
+use crate::disk::ALIGN_BYTES;
 
 /// Consecutive batches.
 pub(crate) struct Piece {
@@ -22,8 +22,6 @@ pub(crate) struct Piece {
     /// The position of the first batch in the file.
     pub(crate) at: u64,
     pub(crate) batches: Vec<Bytes>,
-    /// The place of each, if it lies in a kept file.
-    pub(crate) places: Vec<Option<Place>>,
     /// The part of them that is to be written.
     pub(crate) unwritten: Range<u64>,
     digest: Option<Digest>,
@@ -39,21 +37,12 @@ impl Piece {
         let at = work.tail.get(first).map_or(range.end, |batch| batch.spot.position);
         assert!(range.start <= at && at <= needed, "{needed} is not in the hot tail, at {at}");
         let batches = work.tail.range(first..).take_while(|batch| batch.spot.position < range.end);
-        let (batches, places) = batches.map(|batch| (batch.bytes.clone(), batch.place)).unzip();
-        Self { file_cut: None, at, batches, places, unwritten, digest }
+        let batches = batches.map(|batch| batch.bytes.clone()).collect();
+        Self { file_cut: None, at, batches, unwritten, digest }
     }
 
     pub(crate) const fn unwritten_bytes(&self) -> u64 {
         self.unwritten.end - self.unwritten.start
-    }
-
-    /// Adds all batches to the digest, for a piece that does not have to be written.
-    pub(crate) fn pass_all(&mut self) {
-        let mut at = self.at;
-        for batch in std::mem::take(&mut self.batches) {
-            self.pass(at, &batch);
-            at += in_file(batch.len());
-        }
     }
 
     /// Takes the next bytes of the batches, which lie at `at`. Adds them to the digest, and returns

@@ -18,7 +18,6 @@ use super::{
     index::{Index, Spot},
     sizes::in_file,
 };
-use crate::wal::Place;
 
 /// A segment's extent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,8 +43,6 @@ impl Known {
 pub(crate) struct TailBatch {
     pub(crate) spot: Spot,
     pub(crate) bytes: Bytes,
-    /// Where the WAL has it, once it is durable in a kept file.
-    pub(crate) place: Option<Place>,
 }
 
 impl TailBatch {
@@ -143,18 +140,6 @@ impl Work {
     /// The bytes of the hot tail, for a log that ends at `end`.
     pub(crate) fn tail_bytes(&self, end: u64) -> u64 {
         self.tail.front().map_or(0, |first| end - first.spot.position)
-    }
-
-    /// Reports that the WAL has the body of the batch that ends at `end` at `place`. After a direct
-    /// write that body is only a part of the batch, and does not count.
-    pub(crate) fn placed(&mut self, end: u64, place: Place) {
-        let index = self.tail.partition_point(|batch| batch.end_position() < end);
-        if let Some(batch) = self.tail.get_mut(index)
-            && batch.end_position() == end
-            && in_file(batch.bytes.len()) == u64::from(place.bytes)
-        {
-            batch.place = Some(place);
-        }
     }
 
     /// Reports that a cut at `at` is durable in the WAL.
@@ -298,8 +283,7 @@ mod tests {
             max_before: TimestampMs::NONE,
         };
         let mut work = Work::at_rest(0, 1 << 10);
-        let batch =
-            |position| TailBatch { spot: spot(position), bytes: vec![0u8; 10].into(), place: None };
+        let batch = |position| TailBatch { spot: spot(position), bytes: vec![0u8; 10].into() };
         work.tail = [0, 10, 20].map(batch).into();
         let known = Known { end: spot(30), ..Known::empty(Offset(0)) };
         State { known: Some(known), work: Some(Box::new(work)), ..State::default() }

@@ -13,10 +13,7 @@ use walrus_types::{SegmentId, TimestampMs, TopicId, TopicPartition};
 use super::Stores;
 use crate::{
     planted,
-    store::{
-        ControlError, DirectWrites, Keeping, KeptStats, KeptTopics, RemoveError, RetainedStats,
-        Store, StoreStats,
-    },
+    store::{ControlError, DirectWrites, RemoveError, RetainedStats, Store, StoreStats},
     wal::{Done, Erasure},
 };
 
@@ -72,14 +69,6 @@ impl Stores {
         }
     }
 
-    /// Chooses the kept files of all disks, also of those that are added later.
-    pub fn set_keeping(&self, keeping: Keeping, topics: &KeptTopics) {
-        let state = self.0.read();
-        for member in &state.members {
-            member.store.set_keeping(keeping, Arc::clone(topics));
-        }
-    }
-
     /// Whether all disks are full.
     #[must_use]
     pub fn disk_full(&self) -> bool {
@@ -96,16 +85,6 @@ impl Stores {
             sum.add(member.store.stats());
         }
         sum.add_counters(&state.removed);
-        sum
-    }
-
-    /// The sums over all disks.
-    #[must_use]
-    pub fn kept_stats(&self) -> KeptStats {
-        let mut sum = KeptStats::default();
-        for store in self.each() {
-            sum.add(&store.kept_stats());
-        }
         sum
     }
 

@@ -86,8 +86,6 @@ impl Stores {
         }
         let mut state = self.0.write();
         store.set_direct_writes(first.shared().direct.mode());
-        let keeping = first.shared().keeping.lock().clone();
-        *store.shared().keeping.lock() = keeping;
         store.set_internal_topics(first.shared().internal.read().iter().copied());
         state.members.push(Member { path, store, drains: false });
         Ok(())

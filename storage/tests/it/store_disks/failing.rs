@@ -133,11 +133,6 @@ impl GroupWriter for Failing<Box<dyn GroupWriter>> {
         self.0.add_file(path)
     }
 
-    fn replace_file(&mut self, file: usize, path: &Path) -> io::Result<()> {
-        self.next()?;
-        self.0.replace_file(file, path)
-    }
-
     fn submit(
         &mut self,
         ticket: u64,

@@ -13,7 +13,7 @@ use std::{
 use bytes::Bytes;
 use walrus_storage::{
     disk::{Backend, Disk, RealDisk, SimDisk},
-    store::{DirectWrites, Keeping, Store, StoreConfig, StoreDriver},
+    store::{DirectWrites, Store, StoreConfig, StoreDriver},
     wal::WalConfig,
 };
 use walrus_types::{Offset, SegmentId};
@@ -25,9 +25,6 @@ const ERRORS: [i32; 2] = [libc::EIO, libc::ENOSPC];
 
 /// The batches of each segment, and how many of them were acknowledged.
 type Appended = BTreeMap<SegmentId, (Vec<Bytes>, Arc<AtomicUsize>)>;
-
-/// What the store does, up to the first error.
-type Live = fn(&Arc<dyn Disk>, &Path, &mut Appended) -> Option<()>;
 
 fn config() -> StoreConfig {
     let wal = WalConfig { file_bytes: 128 << 10, files: 2, ..WalConfig::small() };
@@ -65,11 +62,6 @@ impl<'a> Life<'a> {
         self.store.failed().is_none().then_some(())
     }
 
-    fn reclaim(&mut self) {
-        let ends = (0..1000).any(|_| matches!(self.driver.reclaim(), Ok(false)));
-        assert!(ends, "one failure is repeated without end: {:?}", self.driver.reclaim());
-    }
-
     fn checkpoint(&mut self) -> Option<()> {
         self.settle()?;
         self.driver.begin_checkpoint().and_then(|()| self.driver.finish_checkpoint()).ok()
@@ -100,43 +92,8 @@ fn live(disk: &Arc<dyn Disk>, dir: &Path, appended: &mut Appended) -> Option<()>
     life.driver.close(life.store).ok()
 }
 
-/// Keeps two files, restarts, prunes one of the two segments in them, and copies the other out. A
-/// failure to create or free a kept file does not end this life.
-fn live_keeping(disk: &Arc<dyn Disk>, dir: &Path, appended: &mut Appended) -> Option<()> {
-    let pruned = id(0, 0, 1);
-    let other = id(1, 0, 1);
-    let mut life = Life::open(disk, dir, appended)?;
-    life.store.set_keeping(Keeping::Always, Arc::new(|_| true));
-    life.store.make_all_files();
-    life.append(other, 100)?;
-    for _ in 0..2 {
-        life.driver.offer_kept_file();
-        life.driver.end_turn();
-        for id in [pruned, other, other] {
-            life.append(id, 3000)?;
-            life.checkpoint()?;
-        }
-        life.reclaim();
-    }
-    drop(life);
-    let mut life = Life::open(disk, dir, appended)?;
-    life.appended.remove(&pruned);
-    life.store.prune(pruned).ok()?;
-    life.driver.end_turn();
-    for _ in 0..3 {
-        life.append(other, 100)?;
-        life.checkpoint()?;
-    }
-    life.reclaim();
-    life.store.failed().is_none().then_some(())?;
-    let stats = life.store.kept_stats();
-    assert_eq!(stats.files, 0, "all files are given up after one failure: {stats:?}");
-    life.driver.close(life.store).ok()
-}
-
 /// Returns whether the run had fewer operations than `fails_at`.
 fn run(
-    live: Live,
     disk: Arc<dyn Disk>,
     dir: &Path,
     fails_at: u64,
@@ -167,12 +124,10 @@ fn run(
 
 #[test]
 fn any_operation_may_fail_before_a_power_cut() {
-    let lives: [Live; 2] = [live, live_keeping];
-    for (live, errno) in lives.into_iter().flat_map(|live| ERRORS.map(|errno| (live, errno))) {
+    for errno in ERRORS {
         let operations = (1..).find(|fails_at| {
             let disk = SimDisk::new(*fails_at);
             run(
-                live,
                 Arc::new(disk.clone()) as Arc<dyn Disk>,
                 Path::new("/data"),
                 *fails_at,
@@ -189,7 +144,7 @@ fn any_operation_may_fail_on_a_real_disk() {
     let disk = || Arc::new(RealDisk::new(Backend::Blocking)) as Arc<dyn Disk>;
     for errno in ERRORS {
         let operations = (1..).find(|fails_at| {
-            run(live, disk(), tempfile::tempdir().unwrap().path(), *fails_at, errno, disk)
+            run(disk(), tempfile::tempdir().unwrap().path(), *fails_at, errno, disk)
         });
         assert!(operations > Some(100), "{operations:?}");
     }

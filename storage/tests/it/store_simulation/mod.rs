@@ -24,13 +24,6 @@ fn confirmed_operations_survive_and_nothing_else_is_read() {
     println!("{restarts} restarts");
 }
 
-#[test]
-fn confirmed_operations_survive_in_kept_files_too() {
-    let mut restarts = 0;
-    seeds::each(100, |seed| restarts += run_keeping(seed));
-    println!("{restarts} restarts");
-}
-
 /// Seeds that have found a bug.
 const ONCE_FAILED: [u64; 2] = [25_209_127_624, 11_092_001_971];
 
@@ -58,39 +51,14 @@ planted_bugs!(
 
 /// Returns the number of restarts.
 fn run(seed: u64) -> u64 {
-    run_world(seed, false)
-}
-
-fn run_keeping(seed: u64) -> u64 {
-    run_world(seed, true)
-}
-
-fn run_world(seed: u64, keeps: bool) -> u64 {
     if std::env::var_os("WALRUS_SIM_TRACE").is_some() {
         println!("seed {seed}");
     }
-    let mut world = World::new(seed, keeps);
+    let mut world = World::new(seed);
     for _ in 0..STEPS {
         if !world.step() {
             break;
         }
     }
     world.end()
-}
-
-/// The planted bugs of kept files.
-mod keeping {
-    walrus_testing::planted_bugs!(
-        super::run_keeping,
-        [
-            ("kept-name-unflushed", 1000),
-            ("kept-records-unflushed", 1000),
-            ("kept-records-name-unflushed", 5000),
-            ("kept-overwrite-unrecorded", 1000),
-            ("kept-left-unreleased", 1000),
-            ("kept-copy-unflushed", 1000),
-            ("kept-healed-unflushed", 1000),
-            ("kept-after-end", 5000),
-        ]
-    );
 }

@@ -3,7 +3,6 @@
 mod config;
 mod damage;
 mod direct;
-mod kept;
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -55,14 +54,12 @@ pub(crate) struct World {
     /// A byte was flipped: lost batches must be reported, and read batches must be right.
     rotten: bool,
     restarts: u64,
-    /// Turns of the WAL go to kept files.
-    keeps: bool,
     /// `WALRUS_SIM_TRACE` is set: every step is printed.
     trace: bool,
 }
 
 impl World {
-    pub(crate) fn new(seed: u64, keeps: bool) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         let mut random = StdRng::seed_from_u64(seed);
         let config = config::random(&mut random);
         let mut world = Self {
@@ -81,7 +78,6 @@ impl World {
             open: (0..PARTITIONS).map(first_segment).collect(),
             rotten: false,
             restarts: 0,
-            keeps,
             trace: std::env::var_os("WALRUS_SIM_TRACE").is_some(),
         };
         let opened = world.start();
@@ -91,9 +87,6 @@ impl World {
 
     /// Takes one random step; returns false when the simulation is over.
     pub(crate) fn step(&mut self) -> bool {
-        if self.keeps {
-            self.kept_step();
-        }
         let drawn = self.random.random_range(0..1000);
         if self.trace {
             println!("step {drawn}, {} asked, {} pending", self.asked, self.pending.len());
@@ -136,9 +129,6 @@ impl World {
     pub(crate) fn end(mut self) -> u64 {
         if !self.rotten {
             self.crash_with_power_cut();
-            if self.keeps {
-                self.check_erasure();
-            }
         }
         self.restarts
     }
@@ -151,9 +141,6 @@ impl World {
         let (store, driver, opened) = opened.expect("an undisturbed disk lets the store open");
         let least = [1, 1, 2000, 6000, u64::MAX][self.random.random_range(0..5)];
         store.set_direct_writes(DirectWrites::From(least));
-        if self.keeps {
-            kept::choose(&store);
-        }
         self.running = Some((store, driver));
         if self.trace {
             println!("  opened {opened:?}");

@@ -248,10 +248,15 @@ codes! {
             remedy "fix the replica or the disk that the message names; the next run follows \
                 within a minute";
         ErasureFailing = "erasure_failing", "warning",
-            means "the node cannot overwrite deleted records in its write-ahead log, or cannot \
-                free a [kept file](disks.md#kept-files), so deleted records may stay on the disk",
-            remedy "check the disk, and make room if it is nearly full. Freeing a file needs \
-                space, as does overwriting on ZFS or with snapshots";
+            means "the node cannot overwrite deleted records in its write-ahead log, so they may \
+                stay on the disk",
+            remedy "check the disk. On ZFS or with snapshots, overwriting needs free space";
+        KeptFileLeft = "kept_file_left", "warning",
+            means "a kept file of version 0.4.0 is damaged, or has records whose segment file is \
+                missing or too short. The node has not deleted it, and does not serve those records \
+                from it",
+            remedy "[put the missing files back](disks.md#kept-files-that-are-left), and restart \
+                the node";
         BucketFailing = "bucket_failing", "warning",
             means "the node cannot use the [bucket](bucket.md): the backup falls behind, and \
                 segments stay on the disks",

@@ -286,10 +286,9 @@ fn no_compaction(id: NodeId, what: &str) -> Finding {
     )
 }
 
-/// Without erasure, records that no client gets any more stay readable for whoever has the disk,
-/// and a kept file goes on taking its space.
+/// Without erasure, records that no client gets any more stay readable for whoever has the disk.
 fn no_erasure(id: NodeId, why: &str) -> Finding {
-    let what = format!("{id} cannot erase or free files of its write-ahead log: {why}");
+    let what = format!("{id} cannot erase deleted records in its write-ahead log: {why}");
     warning(FindingCode::ErasureFailing, id, what)
         .next("check the disk, and make room if it is nearly full; the node tries again by itself")
 }

@@ -62,6 +62,21 @@ pub fn unreadable(id: NodeId, all: &[UnreadableSegment]) -> Option<Finding> {
     ))
 }
 
+/// The kept `files` of version 0.4.0 that a node could not migrate have records of these `partitions`.
+pub fn kept_files_left(id: NodeId, files: &[String], partitions: &[String]) -> Option<Finding> {
+    let first = files.first()?;
+    let what = format!(
+        "{id} has {} of version 0.4.0 with records that are in no segment file, of {}: {first}{}",
+        count(files.len(), "kept file"),
+        listed(partitions.iter().cloned(), "unknown partitions"),
+        and_more(files)
+    );
+    let next = "put missing segment files or directories back, and restart the node, which then \
+                tries again";
+    let finding = warning(FindingCode::KeptFileLeft, id, what).next(next);
+    Some(finding.last_resort("delete these files", "their records that have no other copy"))
+}
+
 /// ` (and 2 more)` for a message that names only the first of `all`; nothing if there is only one.
 pub(super) fn and_more<T>(all: &[T]) -> String {
     if all.len() > 1 { format!(" (and {} more)", all.len() - 1) } else { String::new() }

@@ -19,7 +19,7 @@ use walrus_types::{
 };
 
 use crate::{
-    Broker, INTERNAL_TOPICS, TopicView, clock, controller::removals, gc, node_events,
+    Broker, INTERNAL_TOPICS, TopicView, clock, controller::removals, gc, kept_files, node_events,
     partition::Partition, retention_stats::RetentionPass, topic_config,
 };
 
@@ -97,6 +97,7 @@ async fn look(broker: &Arc<Broker>) {
     let looked = spawn_blocking(move || {
         removals::remove_leftovers(&again);
         gc::spare(&again);
+        kept_files::delete_unneeded(&again);
         if let Err(why) = again.time.save(clock::SAVE_EVERY_MS) {
             warn!(%why, "cannot save the clock file; after a restart this node may not detect a wrong clock");
         }

@@ -5,10 +5,7 @@ use walrus_admin_api::{
     quarantine::QuarantineView, scrub::ScrubView, transaction::TransactionsView, usage::Flow,
 };
 use walrus_frontend::net::tally::Times;
-use walrus_storage::{
-    store::{DirectStats, KeptStats},
-    wal::WalStats,
-};
+use walrus_storage::{store::DirectStats, wal::WalStats};
 use walrus_types::{NodeId, PartitionIndex};
 
 /// Reads the state of the node. Called once for each scrape. It may block for a query of the file
@@ -38,8 +35,6 @@ pub struct NodeFacts {
     pub raft_wal: Option<WalStats>,
     /// What the write-ahead log of records has left to erase.
     pub unerased_bytes: Option<u64>,
-    /// The kept files of that log.
-    pub kept_files: Option<KeptStats>,
     pub disks: Vec<walrus_admin_api::disk::NodeDisk>,
     pub links: Vec<walrus_admin_api::link::LinkSum>,
     pub racks: Option<walrus_admin_api::rack::RackTraffic>,

@@ -30,12 +30,7 @@ impl World {
             return true;
         }
         let id = ids[self.random.random_range(0..ids.len())];
-        let mut path = log_path(id);
-        if self.keeps
-            && let Some(other) = self.file_beside(&path)
-        {
-            path = other;
-        }
+        let path = log_path(id);
         let Ok(content) = self.disk.content(&path) else {
             return true;
         };
@@ -72,10 +67,7 @@ impl World {
         }
         let wal = Path::new(DIR).join("wal");
         let files = self.disk.list(&wal).unwrap();
-        let mut files: Vec<_> = files.iter().map(|file| wal.join(&file.name)).collect();
-        files.retain(|file| file.extension().is_some());
-        files.extend(self.kept_files(".wal"));
-        let file = files.swap_remove(self.random.random_range(0..files.len()));
+        let file = wal.join(&files[self.random.random_range(0..files.len())].name);
         let bytes = self.disk.content(&file).unwrap().len() as u64;
         // Not in a file's header: without it the store may not open.
         let at = self.random.random_range(4096..bytes);
@@ -87,9 +79,7 @@ impl World {
         let opened = self.start();
         let named = !opened.damage.is_empty() || !opened.wal.damage.is_empty();
         let whole = self.look_at_rot(named);
-        // A released group of a kept file is a part of its segments, so a read finds its damage.
-        let is_read = !file.starts_with(&wal) && !self.store().take_damaged().is_empty();
-        assert!(whole || named || is_read, "something was lost and nobody says so");
+        assert!(whole || named, "something was lost and nobody says so");
         false
     }
 

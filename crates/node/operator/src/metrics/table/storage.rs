@@ -54,28 +54,28 @@ pub(super) const WAL: &[Family] = &[
     .by(WALS),
     Family::gauge(
         "walrus_wal_unerased_bytes",
-        "Bytes of the write-ahead log and its kept files that may hold deleted records and wait to be erased",
+        "Bytes of the write-ahead log that may hold deleted records and wait to be erased",
         |node, out| out.known(node.facts.unerased_bytes),
     ),
     Family::gauge(
         "walrus_wal_kept_bytes",
-        "Size of kept files: write-ahead log files that store batches long-term",
-        |node, out| out.known(node.facts.kept_files.map(|kept| kept.bytes)),
+        "Deprecated, and always 0: version 0.4.0 counted the bytes of kept files",
+        |_, out| out.one(0),
     ),
     Family::gauge(
         "walrus_wal_kept_dead_bytes",
-        "Bytes of kept files that no segment needs",
-        |node, out| out.known(node.facts.kept_files.map(|kept| kept.dead_bytes)),
+        "Deprecated, and always 0: version 0.4.0 counted the bytes of kept files that no segment needed",
+        |_, out| out.one(0),
     ),
     Family::counter(
         "walrus_wal_written_once_bytes_total",
-        "Bytes of batches that have stayed in kept files instead of being written to their segment files",
-        |node, out| out.known(node.facts.kept_files.map(|kept| kept.written_once_bytes)),
+        "Deprecated, and always 0: version 0.4.0 counted the bytes that stayed in kept files",
+        |_, out| out.one(0),
     ),
     Family::counter(
         "walrus_wal_copied_out_bytes_total",
-        "Bytes of batches that were copied to their segment files later, so that a kept file could be deleted",
-        |node, out| out.known(node.facts.kept_files.map(|kept| kept.copied_out_bytes)),
+        "Deprecated, and always 0: version 0.4.0 counted the bytes that it copied out of kept files",
+        |_, out| out.one(0),
     ),
     Family::gauge("walrus_log_dir_offline", "1 if the node runs without this disk", |node, out| {
         for disk in &node.facts.disks {
