@@ -1,6 +1,6 @@
 //! kill -9 under load: what was acked is there, once, at its offset, with no gap.
 
-use std::{thread, time::Duration};
+use std::{fs, thread, time::Duration};
 
 use anyhow::{Context as _, Result};
 use rand::RngExt as _;
@@ -9,7 +9,7 @@ use walrus_load::{
     verify::{History, VerifyProducer, VerifySettings, read_back},
 };
 use walrus_testing::wait::{PATIENCE, until};
-use walrus_tests::{Node, NodeSettings, fault::seeded};
+use walrus_tests::{Node, NodeSettings, fault::seeded, folder, load::Load};
 
 /// The number of rounds; a long run sets more.
 fn rounds() -> Result<u32> {
@@ -87,5 +87,20 @@ fn what_was_acked_survives_kill_9_at_any_point() -> Result<()> {
     );
     assert!(verdict.is_clean(), "{verdict:#?}");
     assert!(verdict.acked > 0 && verdict.records_read >= verdict.acked);
+    Ok(())
+}
+
+#[test]
+#[ignore = "has faults: .ci/run runs it"]
+fn a_start_without_the_whole_write_ahead_log_is_an_event_that_names_the_topics() -> Result<()> {
+    let folder = folder()?;
+    let mut node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
+    let load = Load::start_at(&node.cluster(), "orders", 1)?;
+    load.until_more(1)?;
+    load.stop()?;
+    node.kill()?;
+    fs::remove_dir_all(node.data_dir().join("node_1/user_data/wal"))?;
+    node.restart()?;
+    node.admin().until_contains("/v1/events", "partitions of orders: their last records may be")?;
     Ok(())
 }
