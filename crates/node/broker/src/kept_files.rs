@@ -5,39 +5,56 @@ use std::{collections::BTreeMap, path::Path};
 
 use tracing::{info, warn};
 use walrus_metadata::{Metadata, ReplicaId, Segment, SegmentKey};
-use walrus_storage::store::{LeftFile, Member, Store};
+use walrus_storage::store::{LeftFile, Member, QuarantineNote, QuarantineReason, Store};
 use walrus_types::SegmentId;
 
 use crate::Broker;
 
-/// The files with batches that this node may need. Does not access the disk.
+/// The files that wait for the file of a segment. Does not access the disk.
 pub fn needed(broker: &Broker) -> Vec<LeftFile> {
     let metadata = broker.metadata();
     let is_deleted = |id: &SegmentId| is_deleted(&metadata, broker.replica_id(), *id);
     let mut files: Vec<_> = broker.store.each().flat_map(|store| store.left_files()).collect();
-    files.retain(|file| file.is_damaged || !file.segments.iter().all(is_deleted));
+    files.retain(|file| !file.segments.iter().all(is_deleted));
     files
 }
 
 /// Deletes the files whose batches are all deleted, or on another disk. Blocks on the disks.
-pub(crate) fn delete_unneeded(broker: &Broker) {
-    for Member { path: disk, store, .. } in broker.store.members() {
-        store.forget_missing_left_files();
+///
+/// A file that may have other batches goes to the quarantine instead, as do those of a disk that
+/// drains. All others stay where the next start finds them.
+pub(crate) fn settle(broker: &Broker) {
+    for Member { path: disk, store, drains } in broker.store.members() {
         for file in store.left_files() {
             let metadata = broker.metadata();
             let is_unneeded = |id: &SegmentId| {
                 is_deleted(&metadata, broker.replica_id(), *id)
                     || has_moved(broker, &metadata, &disk, *id)
             };
-            if file.is_damaged || !file.segments.iter().all(is_unneeded) {
-                continue;
-            }
-            let path = file.path.display();
-            match store.delete_left_file(&file) {
-                Ok(()) => info!(file = %path, "deleted a kept file that had only deleted records"),
-                Err(why) => warn!(file = %path, %why, "cannot delete a kept file now; will retry"),
+            let waits = !file.segments.iter().all(is_unneeded);
+            if !waits && !file.is_damaged {
+                delete(&store, &file);
+            } else if !waits || drains {
+                quarantine(&store, &file);
             }
         }
+        store.forget_missing_left_files();
+    }
+}
+
+fn delete(store: &Store, file: &LeftFile) {
+    let path = file.path.display();
+    match store.delete_left_file(file) {
+        Ok(()) => info!(file = %path, "deleted a kept file that had only deleted records"),
+        Err(why) => warn!(file = %path, %why, "cannot delete a kept file now; will retry"),
+    }
+}
+
+fn quarantine(store: &Store, file: &LeftFile) {
+    let note = QuarantineNote { reason: QuarantineReason::KeptFile, is_committed: true };
+    if let Err(why) = store.quarantine_file(&file.path, note) {
+        let path = file.path.display();
+        warn!(file = %path, %why, "cannot move a kept file to the quarantine now; will retry");
     }
 }
 

@@ -252,9 +252,8 @@ codes! {
                 stay on the disk",
             remedy "check the disk. On ZFS or with snapshots, overwriting needs free space";
         KeptFileLeft = "kept_file_left", "warning",
-            means "a kept file of version 0.4.0 is damaged, or has records whose segment file is \
-                missing or too short. The node has not deleted it, and does not serve those records \
-                from it",
+            means "a kept file of version 0.4.0 has records whose segment file is missing or too \
+                short. The node has not deleted them, and does not serve them from that file",
             remedy "[put the missing files back](disks.md#kept-files-that-are-left), and restart \
                 the node";
         BucketFailing = "bucket_failing", "warning",

@@ -97,7 +97,7 @@ async fn look(broker: &Arc<Broker>) {
     let looked = spawn_blocking(move || {
         removals::remove_leftovers(&again);
         gc::spare(&again);
-        kept_files::delete_unneeded(&again);
+        kept_files::settle(&again);
         if let Err(why) = again.time.save(clock::SAVE_EVERY_MS) {
             warn!(%why, "cannot save the clock file; after a restart this node may not detect a wrong clock");
         }

@@ -168,8 +168,9 @@ impl Disks {
     }
 }
 
+/// Kept files of version 0.4.0 that are left count too: a drain moves them to the quarantine.
 fn has_empty_quarantine(store: &Store) -> bool {
-    store.quarantined().is_ok_and(|entries| entries.is_empty())
+    store.left_files().is_empty() && store.quarantined().is_ok_and(|entries| entries.is_empty())
 }
 
 fn view(path: &Path, member: Option<&Member>, problem: Option<&String>) -> NodeDisk {
