@@ -20,7 +20,7 @@
 //! or outdated extent destroys nothing, and a step may be repeated after the store has run.
 //!
 //! **A batch that no log takes stays on the disk**, unless there is a record of its truncation.
-//! `left.rs` has those files.
+//! `left.rs` has those files, and `of_store.rs` shows them to the store's user.
 //!
 //! `names.rs`, `extents.rs` and `content.rs` read the formats of 0.4.0, and `logs.rs` finds the logs.
 //! `unmigrated.rs` lets tools read a directory as it is.
@@ -31,6 +31,7 @@ mod extents;
 mod left;
 mod logs;
 mod names;
+mod of_store;
 mod pieces;
 mod ring;
 mod unmigrated;
