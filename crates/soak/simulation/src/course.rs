@@ -108,6 +108,7 @@ async fn phases(run: &Rc<Run>) -> Result<(), Failure> {
     run.enter(Phase::Written);
     finish(run, readers, RECOVERY_MAX, Rule::Recovery).await?;
     finish(run, vec![watcher], EVENTS_MAX, Rule::Recovery).await?;
+    Box::pin(checks::alarms::finish(run)).await?;
     run.cluster.healthy().await?;
     Box::pin(faults::replicas_have_their_files(run)).await?;
     let reading = Part::start(run, "the last read", clients::read_back(Rc::clone(run)));

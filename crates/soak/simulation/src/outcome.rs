@@ -47,6 +47,7 @@ pub(crate) enum Rule {
     LossIsReported,
     Healing,
     Erasure,
+    NoFalseAlarm,
     RunEnds,
     RunRepeats,
 }
@@ -120,6 +121,7 @@ impl fmt::Display for Rule {
             Self::LossIsReported => "every loss with evidence is reported",
             Self::Healing => "damage heals, or a finding names the way out",
             Self::Erasure => "deleted records leave the drives",
+            Self::NoFalseAlarm => "without damage, nothing is quarantined or unproven",
             Self::RunEnds => "a run ends with an outcome",
             Self::RunRepeats => "a seed decides everything",
         })

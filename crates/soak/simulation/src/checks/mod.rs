@@ -8,10 +8,12 @@
 //! | every response is one that a client can handle | `lost.rs` | a lost object with the response to a Fetch |
 //! | the bucket restores at any moment | `restore/` | a restored cluster with the log |
 //! | deleted records leave the drives | `erased.rs` | the drives before and after the deletion of the topics |
+//! | without damage, nothing is quarantined or unproven | `alarms.rs` | the events with what the nodes report |
 //!
 //! `observer.rs` keeps the batches of each partition as they were before compaction. Each check
 //! counts what it has compared, and what it had to skip.
 
+pub(crate) mod alarms;
 pub(crate) mod ask;
 mod batch;
 mod derived;

@@ -12,6 +12,7 @@ pub(crate) mod configs;
 pub(crate) mod drives;
 pub(crate) mod nodes;
 pub(crate) mod partitions;
+pub(crate) mod quarantine;
 mod quorum;
 pub(crate) mod target;
 mod trigger;

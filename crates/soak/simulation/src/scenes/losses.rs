@@ -119,7 +119,7 @@ pub(super) async fn node(
         site.ready(&lost).await?;
         witness.read_back().await?;
     }
-    site.close().await
+    site.close_after_loss().await
 }
 
 pub(super) async fn disk(run: &Rc<Run>, act: &Act<'_>, script: &Script) -> Result<(), Failure> {
@@ -317,7 +317,7 @@ pub(super) async fn majority(
     site.ready(&survivor).await?;
     drop(down);
     Box::pin(witness.finish()).await?;
-    site.close().await
+    site.close_after_loss().await
 }
 
 /// Without `confirm` this is a dry run.

@@ -19,6 +19,7 @@ use crate::{
     operator::{
         act::{Act, eventually},
         admin::{check_ended, run_request},
+        quarantine,
     },
     outcome::{Failure, Rule},
     run::Run,
@@ -33,6 +34,7 @@ const ACTOR: &str = "scene@simulation";
 const AT_ONCE: u32 = 60_000;
 /// The time for background work that makes a scene richer, but that no rule demands.
 const HOPE_MAX: Duration = Duration::from_secs(10);
+const QUARANTINE_LAG: Duration = Duration::from_secs(3);
 
 #[derive(Clone)]
 pub(super) struct Site {
@@ -167,6 +169,27 @@ impl Site {
             self.delete().await?;
         }
         Box::pin(self.cluster.healthy()).await
+    }
+
+    /// The same as [`Site::close`] after a command has given up records that a node still had.
+    pub(super) async fn close_after_loss(&self) -> Result<(), Failure> {
+        self.all_ready().await?;
+        self.discard_quarantine().await?;
+        self.close().await
+    }
+
+    pub(super) async fn discard_quarantine(&self) -> Result<(), Failure> {
+        let attempt = async || {
+            self.run.count(
+                "discarded quarantine entries",
+                quarantine::discard_all(&self.cluster).await?,
+            );
+            // A node that has returned may still be filling its quarantine.
+            sleep(QUARANTINE_LAG).await;
+            let left = quarantine::entries(&self.cluster).await?;
+            if left.is_empty() { Ok(()) } else { Err(format!("it has {left:?}")) }
+        };
+        self.until("the quarantine is empty", attempt).await
     }
 
     pub(super) fn retire(&self) {

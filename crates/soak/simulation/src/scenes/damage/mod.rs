@@ -134,7 +134,7 @@ async fn survive(
     let deleted =
         erased::Batches::of(&site.run, &site.cluster, &[site.topic.name.as_str()]).await?;
     site.delete().await?;
-    operator.discard_quarantine().await?;
+    site.discard_quarantine().await?;
     deleted.leave_the_drives(&site.run, &site.cluster).await
 }
 

@@ -3,20 +3,17 @@
 use std::{
     cell::{Cell, RefCell},
     collections::{BTreeMap, BTreeSet},
-    rc::Rc,
     time::Duration,
 };
 
 use tokio::time::sleep;
 use walrus_admin_api::health::{Finding, Severity};
 use walrus_metadata::Cut;
-use walrus_types::NodeId;
 
 use super::{judge::Shown, remedies::Remedy, strikes::Striker};
 use crate::{
     census,
-    node::Node,
-    operator::act::eventually,
+    operator::{act::eventually, quarantine},
     outcome::{Failure, Rule},
     scenes::site::is_ready,
 };
@@ -196,15 +193,11 @@ impl<'a> Operator<'a> {
         let site = self.striker.site;
         let attempt = async || {
             self.look().await;
-            self.seen.borrow().troubles.first().cloned().map_or(Ok(()), Err)
+            self.seen.borrow().troubles.first().cloned().map_or(Ok(()), Err)?;
+            self.quarantined().await
         };
-        eventually(&site.run, Rule::Healing, "health has no current trouble", attempt).await?;
-        let mut quarantined = BTreeSet::new();
-        for node in self.with_quarantine() {
-            for found in census::in_files(&node, census::is_in_quarantine) {
-                quarantined.extend(found.marks.iter().map(|mark| (mark.offset, mark.value_crc)));
-            }
-        }
+        let quarantined =
+            eventually(&site.run, Rule::Healing, "health has no current trouble", attempt).await?;
         let seen = self.seen.borrow();
         let has_finding = OF_LOSS.iter().any(|code| seen.codes.contains(*code));
         Ok(Shown {
@@ -216,20 +209,23 @@ impl<'a> Operator<'a> {
         })
     }
 
-    /// The nodes whose quarantine health names.
-    fn with_quarantine(&self) -> Vec<Rc<Node>> {
-        let seen = self.seen.borrow();
-        let is_named = |id: NodeId| {
-            let mut findings = seen.findings.iter();
-            findings.any(|finding| finding.code == QUARANTINED && finding.subject == id.to_string())
-        };
-        let mut nodes = self.striker.site.cluster.nodes();
-        nodes.retain(|node| is_named(node.id));
-        nodes
-    }
-
-    pub(super) async fn discard_quarantine(&self) -> Result<(), Failure> {
-        Ok(())
+    /// The records in the entries that the quarantine lists. Health has to name their nodes.
+    async fn quarantined(&self) -> Result<BTreeSet<(i64, u32)>, String> {
+        let cluster = &self.striker.site.cluster;
+        let mut records = BTreeSet::new();
+        for (id, entry) in quarantine::entries(cluster).await? {
+            let is_about_it = |finding: &Finding| {
+                finding.code == QUARANTINED && finding.subject == id.to_string()
+            };
+            if !self.seen.borrow().findings.iter().any(is_about_it) {
+                return Err(format!("health does not name the quarantine of {id}"));
+            }
+            let Some(node) = cluster.node(id) else { continue };
+            for found in census::in_files(&node, |path| path.ends_with(&entry.file)) {
+                records.extend(found.marks.iter().map(|mark| (mark.offset, mark.value_crc)));
+            }
+        }
+        Ok(records)
     }
 
     /// Adds what the operator knows to the message of a failure.
