@@ -29,7 +29,7 @@ pub const OF_NODES: [(&str, &str); 11] = [
 ];
 
 /// Faults that Walrus once had. Each name undoes the fix, and all later guards against that fault.
-const ONCE_REAL: [(&str, &str); 13] = [
+const ONCE_REAL: [(&str, &str); 14] = [
     ("state-without-aborts-used", "an empty segment hides the aborts of the segment before it"),
     ("carried-batches-lost", "a roll after a lost write quorum closes the partition"),
     ("seal-at-start-missed", "a replica stays incomplete if it is sealed while its node starts"),
@@ -43,6 +43,7 @@ const ONCE_REAL: [(&str, &str); 13] = [
     ("footer-read-from-manifest", "a restore fails if a tail follows a manifest"),
     ("state-from-compacted-batches", "a damaged state file reopens a committed transaction"),
     ("damaged-log-votes", "a node whose log has lost entries votes on the end of a segment"),
+    ("deposed-leader-answers", "a deposed leader names an old end of its log"),
 ];
 
 /// Bugs of `walrus-sim` that show in whole nodes too. `docs/internals/simulation.md` says why the
@@ -55,15 +56,41 @@ const OF_COMPONENTS: [(&str, &str); 5] = [
     ("released-before-flush", "the write-ahead log is released before segment files are flushed"),
 ];
 
-/// Bugs of kept files whose damage stays on the drive until any later power cut shows it.
-const OF_KEPT_FILES: [(&str, &str); 2] = [
-    ("kept-records-unflushed", "the write-ahead log is released before extents are flushed"),
-    ("kept-copy-unflushed", "a kept file is deleted before the copies of its batches are flushed"),
+/// Bugs that only damaged, missing or older files show. They are searched with `--damage`.
+pub const OF_DAMAGED_FILES: [(&str, &str); 25] = [
+    ("ends-not-saved", "a checkpoint does not record how far open segments have reached"),
+    ("short-replica-votes", "a replica that has lost records votes on the end of its segment"),
+    ("replay-cuts-later-batches", "a start cuts intact batches off a file if its log lacks them"),
+    ("open-damage-not-rolled", "damage in an open segment waits for an ordinary roll"),
+    ("open-damage-stops-readers", "damage in an open segment is not read from another replica"),
+    (
+        "short-file-reuses-offsets",
+        "an only replica seals a shortened segment at the end of its file",
+    ),
+    ("unknown-end-sealed-as-whole", "an only replica that may lack records records no cut"),
+    ("lost-without-bucket", "records are given up although the bucket has them"),
+    ("damaged-marker-ignored", "a transaction whose marker is damaged gets no new one"),
+    ("damaged-commit-closes-groups", "damage in an internal topic is not given up"),
+    ("intact-range-given-up", "a damaged range is given up although another replica has it"),
+    ("rewritten-without-copy", "a damaged file is replaced without a copy in the quarantine"),
+    ("surplus-deleted", "records beyond the end of a sealed segment are deleted"),
+    ("given-up-copy-deleted", "a returning node deletes records that were given up without it"),
+    ("unknown-topic-deleted", "a topic that the metadata merely lacks is deleted"),
+    ("newer-segment-ignored", "a segment that the metadata lacks is not quarantined"),
+    ("quarantine-unflushed", "a file is truncated before its copy in the quarantine is flushed"),
+    ("quarantine-outlives-topic", "the quarantine keeps the records of a deleted topic"),
+    ("older-metadata-trusted", "a node trusts a metadata log that is shorter than it once was"),
+    ("own-disks-no-witnesses", "a node does not notice that one of its directories is older"),
+    ("set-back-within-epoch", "a drive that goes back within one broker epoch is not noticed"),
+    ("set-back-replica-votes", "a node whose drive went back votes on the end of a segment"),
+    ("unproven-member-votes", "a node whose drive went back votes in the metadata quorum"),
+    ("proven-by-one-voter", "one voter is enough to prove the metadata of a node"),
+    ("witness-forgets", "a node does not save what it knows of the drives of the others"),
 ];
 
 /// The planted bugs that `walrus-simulation planted` must find, in groups, each with its effect.
 pub const OF_SIMULATION: [&[(&str, &str)]; 4] =
-    [&ONCE_REAL, &OF_NODES, &OF_COMPONENTS, &OF_KEPT_FILES];
+    [&ONCE_REAL, &OF_NODES, &OF_COMPONENTS, &OF_DAMAGED_FILES];
 
 /// `WALRUS_PLANTED` names a bug that nodes cannot have.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

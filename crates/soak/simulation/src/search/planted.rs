@@ -7,7 +7,10 @@ use std::{
 };
 
 use anyhow::{Context as _, Result, ensure};
-use walrus_types::{planted::OF_SIMULATION, time::short_span};
+use walrus_types::{
+    planted::{OF_DAMAGED_FILES, OF_SIMULATION},
+    time::short_span,
+};
 
 use super::{child, source::Source, workers::Workers};
 use crate::outcome::Rule;
@@ -99,7 +102,8 @@ impl Bug {
     }
 
     fn try_seed(self, seed: u64) -> Result<Trial> {
-        let source = Source::Seed(seed);
+        let needs_damage = OF_DAMAGED_FILES.iter().any(|(name, _effect)| *name == self.name);
+        let source = Source::of_seed(seed, needs_damage);
         let Some(failure) = child::play_with_bug(&source, self.name)?.failure else {
             return Ok(Trial::Passed);
         };
