@@ -162,7 +162,7 @@ fn state(segment: &Segment, chain: &Chain) -> Cell {
     let lacks_copies = segment.members.len() < usize::from(chain.replicas_target) && !is_remote;
     if segment.open {
         Cell::from("open")
-    } else if chain.gaps.iter().any(|gap| segment.end == Some(gap.to)) {
+    } else if chain.gaps.iter().any(|gap| segment.base <= gap.from && Some(gap.to) <= segment.end) {
         Cell::state(Level::Error, "gap")
     } else if lacks_copies {
         Cell::state(Level::Warn, "few replicas")

@@ -13,9 +13,10 @@ use crate::{partition::Chain, segment::Reason};
 /// What has cut a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CutCause {
-    /// A seal could not get all committed records: an unsafe seal, or a disk that was given up.
+    /// A seal could not get all committed records: an unsafe seal, a disk that was given up, or an
+    /// only replica that does not know where it ended.
     LossySeal,
-    /// An operator gave up the end of a sealed segment, or all of it. Its offsets stay unused.
+    /// A part of a sealed segment was given up, or all of it. Its offsets stay unused.
     Gap,
     /// A restore or a recovery, which also cuts the logs of the coordinators.
     Restore,
@@ -99,9 +100,11 @@ impl Chain {
     }
 
     fn add_gaps(&self, cuts: &mut Vec<Cut>) {
-        for (key, gap) in &self.gaps {
-            let epochs = EARLIEST..key.epoch.next();
-            cuts.push(Cut { cause: CutCause::Gap, from: gap.from, divides: gap.to, epochs });
+        for (key, gaps) in &self.gaps {
+            for gap in gaps.iter() {
+                let epochs = EARLIEST..key.epoch.next();
+                cuts.push(Cut { cause: CutCause::Gap, from: gap.from, divides: gap.to, epochs });
+            }
         }
     }
 

@@ -1,12 +1,12 @@
-//! Gaps: the offsets of a sealed segment whose records an operator has given up.
+//! Gaps: the offsets of a sealed segment whose records were given up.
 //!
 //! The segment keeps its key and its end. One node, the keeper, keeps the records that it has, and
-//! appends batches that take the other offsets. From then on it is an ordinary segment for reads,
+//! stores batches that take the other offsets. From then on it is an ordinary segment for reads,
 //! repair, compaction and the bucket.
 //!
 //! ```text
-//!  base                 from                              to
-//!   | records that stay  | markers | a batch without records |
+//!  base                 from                                 to                  end
+//!   | records that stay  | markers | a batch without records | records that stay |
 //! ```
 
 use serde::{Deserialize, Serialize};
@@ -20,11 +20,11 @@ use crate::{
     segment::SegmentKey,
 };
 
-/// The part of a sealed segment that was given up.
+/// A part of a sealed segment that was given up.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gap {
     pub from: Offset,
-    /// The end of the segment.
+    /// Before [`Feature::DamagedRanges`](crate::Feature) it is always the end of the segment.
     pub to: Offset,
     /// End the transactions that were open at `from`, because their own markers may be lost. There
     /// are no more of them than offsets.
@@ -42,18 +42,23 @@ pub struct GiveUp {
     pub segments: Vec<LostSegment>,
 }
 
-/// One segment of a [`GiveUp`].
+/// One gap of a [`GiveUp`]. A segment with several gaps is listed once for each.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LostSegment {
     pub key: SegmentKey,
-    /// Becomes the only replica. It has the records before the gap.
+    /// Becomes the only replica. It has the records outside the gaps.
     pub keeper: ReplicaId,
-    /// The size of those records.
+    /// The size of the segment without the batches of this gap, and with those of the gaps that are
+    /// listed before it.
     pub kept_bytes: u64,
     pub gap: Gap,
 }
 
 impl Gap {
+    /// The revision of the copy from which a keeper writes a damaged file again. It is never in a
+    /// chain: no run of the compaction gets this far, and the bucket's manifests have the next one.
+    pub const COPY_REVISION: u32 = u32::MAX - 1;
+
     /// The markers for a gap with this many `offsets`, if it should have the `wanted` ones.
     ///
     /// Records without a marker are read as committed. So the aborts come first, and if not even
@@ -99,6 +104,10 @@ impl Gap {
     /// Whether it fits a segment with these offsets.
     pub(crate) fn fits(&self, base: Offset, end: Offset) -> bool {
         let has_room = self.markers.len() as u64 <= self.to.since(self.from);
-        base <= self.from && self.from < self.to && self.to == end && has_room
+        base <= self.from && self.from < self.to && self.to <= end && has_room
+    }
+
+    pub(crate) fn overlaps(&self, other: &Self) -> bool {
+        self.from < other.to && other.from < self.to
     }
 }

@@ -50,8 +50,12 @@ pub const OPERATIONS_MAX: usize = 256;
 /// The greatest number of partitions that one operation rolls.
 pub const OPERATION_TARGETS_MAX: usize = 10_000;
 
-/// The greatest number of sealed segments that one operation gives up.
+/// The greatest number of gaps that one operation makes.
 pub const GIVEN_UP_MAX: usize = 1_000;
+
+/// The greatest number of gaps that a segment records. After that the oldest one is deleted, and
+/// its batches stay in the segment.
+pub const GAPS_PER_SEGMENT_MAX: usize = 256;
 
 /// The greatest length of the name of the user who starts an operation.
 pub const ACTOR_BYTES_MAX: usize = 255;

@@ -69,7 +69,8 @@ pub struct Chain {
     pub(crate) log_start: Offset,
     /// By the segment that was sealed. It is in the chain only if some of its records were found.
     pub(crate) losses: Map<SegmentKey, Loss>,
-    pub(crate) gaps: Map<SegmentKey, Arc<Gap>>,
+    /// No list is empty, and each is in the order in which its gaps were made.
+    pub(crate) gaps: Map<SegmentKey, Arc<[Gap]>>,
     /// See [`Chain::unconfirmed`]. No list is empty.
     pub(crate) unconfirmed: Map<SegmentKey, Arc<[ReplicaId]>>,
     pub(crate) assignment: Option<Arc<Assignment>>,
@@ -164,9 +165,19 @@ impl Chain {
         &self.losses
     }
 
-    /// What operators have given up of the sealed segments that nodes store.
-    pub fn gaps(&self) -> &Map<SegmentKey, Arc<Gap>> {
+    /// What was given up of the sealed segments that nodes store.
+    pub fn gaps(&self) -> &Map<SegmentKey, Arc<[Gap]>> {
         &self.gaps
+    }
+
+    pub fn gaps_of(&self, key: SegmentKey) -> &[Gap] {
+        self.gaps.get(&key).map_or(&[], |gaps| gaps)
+    }
+
+    /// The gap that has the last offsets of a segment.
+    pub fn gap_at_end(&self, key: SegmentKey) -> Option<&Gap> {
+        let end = self.sealed.get(&key)?.end;
+        self.gaps_of(key).iter().find(|gap| gap.to == end)
     }
 
     /// The members of a sealed segment that were absent at its forced seal. Each has a start of the
@@ -339,9 +350,13 @@ impl Chain {
                 self.unconfirmed.remove(key);
             }
         }
-        for (key, gap) in &self.gaps.clone() {
-            if self.local(*key).is_none_or(|sealed| sealed.end != gap.to) {
+        for (key, gaps) in &self.gaps.clone() {
+            let end = self.local(*key).map_or(key.base, |sealed| sealed.end);
+            let inside: Vec<Gap> = gaps.iter().filter(|gap| gap.to <= end).cloned().collect();
+            if inside.is_empty() {
                 self.gaps.remove(key);
+            } else if inside.len() < gaps.len() {
+                self.gaps.insert(*key, inside.into());
             }
         }
     }
@@ -489,8 +504,9 @@ impl Chain {
     }
 
     fn verify_sealed_additions(&self) -> Result<(), &'static str> {
-        for (key, gap) in &self.gaps {
-            if !self.local(*key).is_some_and(|sealed| gap.fits(key.base, sealed.end)) {
+        for (key, gaps) in &self.gaps {
+            let all_fit = |sealed: &Sealed| gaps.iter().all(|gap| gap.fits(key.base, sealed.end));
+            if !self.local(*key).is_some_and(all_fit) {
                 return Err("a gap does not fit its segment");
             }
         }

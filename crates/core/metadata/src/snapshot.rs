@@ -245,8 +245,8 @@ impl Metadata {
             for (key, members) in &chain.unconfirmed {
                 image.unconfirmed.push((key.of(id), members.to_vec()));
             }
-            for (key, gap) in &chain.gaps {
-                image.gaps.push((key.of(id), Gap::clone(gap)));
+            for (key, gaps) in &chain.gaps {
+                image.gaps.extend(gaps.iter().map(|gap| (key.of(id), gap.clone())));
             }
         }
         for topic in self.topics() {
@@ -262,7 +262,7 @@ impl Metadata {
             self.partition_mut(id.partition)?.unconfirmed.insert(id.into(), members.into());
         }
         for (id, gap) in image.gaps {
-            self.partition_mut(id.partition)?.gaps.insert(id.into(), Arc::new(gap));
+            self.partition_mut(id.partition)?.add_gap(id.into(), gap);
         }
         for (id, undeleted) in image.undeleted {
             Arc::make_mut(self.topics.get_mut(&id)?).undeleted = Some(Arc::new(undeleted));

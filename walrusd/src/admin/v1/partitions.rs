@@ -203,7 +203,8 @@ pub(super) async fn chain(
         gaps: chain
             .gaps()
             .iter()
-            .map(|(_, gap)| partition::Gap { from: gap.from, to: gap.to })
+            .flat_map(|(_, gaps)| gaps.iter())
+            .map(|gap| partition::Gap { from: gap.from, to: gap.to })
             .collect(),
     }))
 }

@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use crate::{
-    gap::{GiveUp, LostSegment},
-    limits::GIVEN_UP_MAX,
+    features::Feature,
+    gap::{Gap, GiveUp, LostSegment},
+    limits::{GAPS_PER_SEGMENT_MAX, GIVEN_UP_MAX},
     metadata::Metadata,
     node::{Leader, ReplicaId},
     partition::Chain,
     reply::OperationRefusal,
+    segment::SegmentKey,
 };
 
 impl Metadata {
@@ -40,6 +42,7 @@ impl Metadata {
         };
         sealed.folder == 0
             && lost.gap.fits(lost.key.base, sealed.end)
+            && (lost.gap.to == sealed.end || self.features.allows(Feature::DamagedRanges))
             && self.may_store(lost.keeper)
             && was_asked(lost.keeper)
             && chain
@@ -57,6 +60,17 @@ impl Chain {
         sealed.replicas = Arc::new([lost.keeper]);
         sealed.digest = None;
         self.unconfirmed.remove(&lost.key);
-        self.gaps.insert(lost.key, Arc::new(lost.gap.clone()));
+        self.add_gap(lost.key, lost.gap.clone());
+    }
+
+    /// The new gap replaces those with which it shares offsets.
+    pub(crate) fn add_gap(&mut self, key: SegmentKey, gap: Gap) {
+        let mut gaps = self.gaps_of(key).to_vec();
+        gaps.retain(|earlier| !earlier.overlaps(&gap));
+        if gaps.len() >= GAPS_PER_SEGMENT_MAX {
+            gaps.remove(0);
+        }
+        gaps.push(gap);
+        self.gaps.insert(key, gaps.into());
     }
 }

@@ -84,11 +84,17 @@ fn an_unconfirmed_copy_keeps_no_node_in_the_cluster_and_goes_with_its_segment() 
 fn give_up(state: &mut Metadata, asked: &[i32]) -> Result<(), OperationRefusal> {
     let marker = (Producer::new(7, 0), Marker { ending: Ending::Abort, coordinator_epoch: 0 });
     let gap = Gap { from: Offset(4), to: Offset(10), markers: vec![marker] };
+    give_up_gaps(state, asked, &[gap])
+}
+
+fn give_up_gaps(state: &mut Metadata, asked: &[i32], gaps: &[Gap]) -> Result<(), OperationRefusal> {
+    let lost =
+        |gap: &Gap| LostSegment { key: KEY, keeper: replica(3), kept_bytes: 40, gap: gap.clone() };
     let leader = |node: &i32| Leader { node: NodeId(*node), broker_epoch: BrokerEpoch(1) };
     let give_up = GiveUp {
         partition: partition(1, 0),
         asked: asked.iter().map(leader).collect(),
-        segments: vec![LostSegment { key: KEY, keeper: replica(3), kept_bytes: 40, gap }],
+        segments: gaps.iter().map(lost).collect(),
     };
     let begin = BeginOperation {
         work: Work::Steer(Steer::GiveUp(give_up)),
@@ -120,7 +126,7 @@ fn a_gap_takes_every_lost_offset_and_none_is_used_again() {
     assert_eq!(members(&state), (vec![3], vec![]));
     let chain = chain(&state);
     let sealed = chain.sealed().get(&KEY).unwrap();
-    let bytes = chain.gaps().get(&KEY).unwrap().batches(KEY.epoch, sealed.max_timestamp);
+    let bytes = chain.gap_at_end(KEY).unwrap().batches(KEY.epoch, sealed.max_timestamp);
     let shape = |(header, _): (batch::BatchHeader, _)| {
         (header.base_offset.0, header.end().0, header.is_control())
     };
@@ -129,4 +135,18 @@ fn a_gap_takes_every_lost_offset_and_none_is_used_again() {
     assert_eq!(sealed.bytes, 40 + bytes.len() as u64);
     assert_eq!((chain.lost_from(KEY.epoch), chain.divided_before()), (None, Offset(10)));
     assert!(chain.has_lost_records_since(KEY.epoch) && !chain.has_lost_records_since(Epoch(2)));
+}
+
+#[test]
+fn a_segment_keeps_several_gaps_and_a_new_one_replaces_those_that_it_overlaps() {
+    let gap = |from, to| Gap { from: Offset(from), to: Offset(to), markers: Vec::new() };
+    let mut state = after_a_narrow_seal(true);
+    apply(&mut state, &fence(2, 1));
+    assert_eq!(give_up_gaps(&mut state, &[3, 4], &[gap(1, 2), gap(5, 7)]), Ok(()));
+    assert_eq!((chain(&state).gap_at_end(KEY), chain(&state).divided_before()), (None, Offset(7)));
+    assert_eq!(Metadata::decode(&state.encode()).unwrap(), state);
+
+    assert_eq!(give_up_gaps(&mut state, &[3, 4], &[gap(6, 10)]), Ok(()));
+    assert_eq!(chain(&state).gaps_of(KEY), [gap(1, 2), gap(6, 10)]);
+    assert_eq!(give_up_gaps(&mut state, &[3, 4], &[gap(8, 11)]), Err(OperationRefusal::NotLost));
 }

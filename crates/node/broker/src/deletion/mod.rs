@@ -15,7 +15,8 @@
 use std::ops::Range;
 
 use walrus_metadata::{
-    Chain, CutCause, Feature, Metadata, NodeState, ReplicaId, Sealed, Segment, SegmentKey, Topic,
+    Chain, CutCause, Feature, Gap, Metadata, NodeState, ReplicaId, Sealed, Segment, SegmentKey,
+    Topic,
 };
 use walrus_storage::{
     segment::Extent,
@@ -120,14 +121,19 @@ pub(crate) fn unknown(metadata: &Metadata, me: ReplicaId, id: SegmentId) -> Opti
     } else {
         let is_being_compacted =
             id.revision == chain.compaction_run() && chain.compacted_by().is_some();
-        id.epoch >= open.key.epoch || (is_upcoming(chain, id) && !is_being_compacted)
+        id.epoch >= open.key.epoch
+            || (is_upcoming(chain, id) && !is_being_compacted && id.revision != Gap::COPY_REVISION)
     };
     let is_unknown = is_unknown && !planted::is("newer-segment-ignored");
     is_unknown.then_some(committed(QuarantineReason::UnknownSegment))
 }
 
-/// Whether a running compaction may still put this segment into the chain.
+/// Whether a running compaction may still put this segment into the chain, or the keeper of a gap
+/// may still write its file again from this one.
 pub(crate) fn is_upcoming(chain: &Chain, segment: SegmentId) -> bool {
+    if segment.revision == Gap::COPY_REVISION {
+        return chain.gaps().iter().any(|(key, _)| key.base == segment.base);
+    }
     segment.revision > 0 && segment.revision >= chain.compaction_run()
 }
 
@@ -190,9 +196,9 @@ impl Case<'_> {
         let digests = digest.zip(sealed.digest);
         let is_same = (end, bytes) == (sealed.end, sealed.bytes)
             && digests.is_none_or(|(own, known)| own == u128::from(known));
-        if let Some(gap) = self.chain.gaps().get(&key) {
+        if let Some(from) = self.chain.gaps_of(key).iter().map(|gap| gap.from).min() {
             if self.file.has_given_up_records && !planted::is("given-up-copy-deleted") {
-                return Verdict::of_all_from(gap.from, committed(QuarantineReason::GivenUp));
+                return Verdict::of_all_from(from, committed(QuarantineReason::GivenUp));
             }
             if !is_same {
                 // It is from before the gap, and the keeper has all its records.

@@ -198,7 +198,7 @@ impl Replicas {
         let SegmentState::Sealed(sealed) = segment_state(chain, id) else {
             return Err(PeerError::failed("the segment is not sealed"));
         };
-        let gap = chain.and_then(|chain| chain.gaps().get(&id.into()));
+        let gap = chain.and_then(|chain| chain.gap_at_end(id.into()));
         if let Some(gap) = gap.filter(|gap| replica.marks().end >= gap.from) {
             return self.fill_gap(replica, gap, sealed).await;
         }

@@ -238,7 +238,7 @@ impl Replicas {
     /// are not needed. Until then a damaged end stays in the file, so that health keeps reporting it.
     async fn find_rest(&self, id: SegmentId, sealed: &Sealed, from: Offset) -> Result<(), String> {
         let chain = self.chain(id.partition);
-        let gap = chain.as_deref().and_then(|chain| chain.gaps().get(&id.into()));
+        let gap = chain.as_deref().and_then(|chain| chain.gap_at_end(id.into()));
         let records_end = gap.map_or(sealed.end, |gap| gap.from);
         if from >= records_end {
             return Ok(());

@@ -108,9 +108,9 @@ impl Replicas {
             None => id.base,
         };
         let chain = metadata.partition(id.partition);
-        let gap = chain.and_then(|chain| chain.gaps().get(&id.into()));
+        let gaps = chain.map(|chain| chain.gaps_of(id.into())).unwrap_or_default();
         let has_given_up_records =
-            gap.is_some_and(|gap| may_have_records(&segment, gap.from..gap.to));
+            gaps.iter().any(|gap| may_have_records(&segment, gap.from..gap.to));
         let file = File { extent, committed, has_given_up_records };
         deletion::judge(&metadata, self.me, id, &file, occasion)
     }

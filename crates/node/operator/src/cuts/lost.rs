@@ -139,7 +139,7 @@ fn lost_segment(
             Some(Remains::Start { end, .. }) if *end >= sealed.end => return Ok(None),
             // This member is about to fill the gap that the segment has.
             Some(Remains::Start { end, .. })
-                if is_member && chain.gaps().get(&key).is_some_and(|gap| *end >= gap.from) =>
+                if is_member && chain.gap_at_end(key).is_some_and(|gap| *end >= gap.from) =>
             {
                 return Ok(None);
             }

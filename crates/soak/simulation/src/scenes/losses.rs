@@ -187,7 +187,7 @@ async fn wait_until_made(
 /// Compaction may already have replaced a gap.
 fn is_made(before: &Chain, chain: &Chain, cut: &PlannedCut) -> bool {
     let Some(to) = cut.to else { return chain.open().key.epoch > before.open().key.epoch };
-    let is_gap = chain.gaps().iter().any(|(_, gap)| gap.to == to);
+    let is_gap = chain.gaps().iter().any(|(_, gaps)| gaps.iter().any(|gap| gap.to == to));
     let is_compacted = chain.compaction_run() > before.compaction_run();
     to == cut.from || is_gap || is_compacted
 }
