@@ -93,6 +93,36 @@ impl Store {
         self.shared().quarantine.copy_in(|file| self.write_tail(&segment, from, end, note, file))
     }
 
+    /// Copies the bytes after the last intact batch of a segment; `None` if there are none. The copy
+    /// is durable, so the caller may then truncate the segment. Copying the same bytes again makes
+    /// no second entry. Blocks on the disk.
+    ///
+    /// # Errors
+    /// [`QuarantineError`]; the segment has not changed.
+    pub fn quarantine_damaged_end(
+        &self,
+        id: SegmentId,
+        note: QuarantineNote,
+    ) -> Result<Option<Arc<Quarantined>>, QuarantineError> {
+        let segment = self.segment(id);
+        let intact = segment.load()?;
+        let Some(log) = self.shared().files.get(id)?.filter(|_| segment.end().is_err()) else {
+            return Ok(None);
+        };
+        self.shared().quarantine.copy_in(|file| {
+            let mut buffer = vec![0; CHUNK_BYTES_MAX];
+            let mut bytes = 0;
+            while let read @ 1.. = log.read_at(&mut buffer, intact.bytes + bytes)? {
+                self.write_within_reserve(file, &buffer[..read], bytes)?;
+                bytes += in_file(read);
+            }
+            let content = QuarantineContent::Batches { segment: id, first: intact.end };
+            let id = QuarantineId::of(&format!("{} {bytes} damaged", content.name()));
+            let at = Some(SystemTime::now().into());
+            Ok(Some(Quarantined { id, content, note, at, end: None, bytes }))
+        })
+    }
+
     /// Moves any file of the store's file system into the quarantine. Blocks on the disk.
     ///
     /// # Errors

@@ -5,7 +5,11 @@
 
 use std::{fmt, io, sync::Arc};
 
-use walrus_types::{Offset, hash::Hasher};
+use walrus_types::{
+    Offset,
+    batch::{BatchHeader, HEADER_BYTES},
+    hash::Hasher,
+};
 
 use super::{
     ReadError, Segment,
@@ -117,6 +121,20 @@ impl Segment {
             hasher: Hasher::default(),
             found: Checked::default(),
         })
+    }
+
+    /// Whether a damaged part is a single batch, because its first bytes are a header with its offsets
+    /// and its length. Blocks on the disk.
+    #[must_use]
+    pub fn is_one_batch(&self, DamagedPart { from, to }: DamagedPart) -> bool {
+        let Ok(Some(file)) = self.open_log() else { return false };
+        let mut head = [0; HEADER_BYTES];
+        file.read_at(&mut head, from.position).is_ok_and(|read| read == HEADER_BYTES)
+            && BatchHeader::parse_prefix(&head).is_ok_and(|header| {
+                header.base_offset == from.offset
+                    && header.end() == to.offset
+                    && from.position + in_file(header.batch_bytes) == to.position
+            })
     }
 
     /// Overwrites a sealed log from `at` on with `batches` from another replica, and flushes it.

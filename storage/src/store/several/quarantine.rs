@@ -48,6 +48,18 @@ impl Stores {
         }
     }
 
+    pub fn quarantine_damaged_end(
+        &self,
+        id: SegmentId,
+        note: QuarantineNote,
+    ) -> Result<Option<Arc<Quarantined>>, QuarantineError> {
+        let holder = self.holder(id).map(|member| member.store);
+        match holder.or_else(|| self.that_may_have(id).next()) {
+            Some(store) => store.quarantine_damaged_end(id, note),
+            None => Ok(None),
+        }
+    }
+
     pub fn read_quarantined(
         &self,
         id: QuarantineId,
