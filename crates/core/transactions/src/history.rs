@@ -26,7 +26,7 @@ use crate::{
 
 /// What a coordinator has to know about the logs of the cluster, at the time of an event.
 pub trait Logs: fmt::Debug + Send + Sync {
-    /// The id of a partition, with the epoch of its open segment.
+    /// The id of a partition, with the first epoch in which it can still get records.
     fn find(&self, partition: &NamedPartition) -> Option<(TopicPartition, Epoch)>;
 
     /// The offset from which new records have replaced those of `epoch`.

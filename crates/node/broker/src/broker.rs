@@ -40,7 +40,7 @@ use crate::{
     },
     peer::{Peers, replication_stream::ReplicationStreams},
     rack_counters::RackCounters,
-    replica::Replicas,
+    replica::{Coordinators, Replicas},
     retention_stats::RetentionStats,
     scrub_stats::Scrubs,
     settings::SettingsCache,
@@ -87,7 +87,7 @@ type Resolved = (Arc<Topic>, Arc<Settings>, Arc<TopicConfig>);
 pub type HeldCursors = Box<dyn Send>;
 
 /// Called when a change of partitions concerns clients.
-pub trait ServesClients: Send + Sync {
+pub trait ServesClients: Coordinators {
     fn topic_deleted(&self, topic: &Topic);
 
     /// A partition has a new cut, so the coordinators have to check their positions and transactions.
@@ -284,6 +284,7 @@ impl Broker {
 
     /// Registers the frontend. Only the first call counts.
     pub fn serve_clients(&self, by: Weak<dyn ServesClients>) {
+        self.replicas.set_coordinators(Weak::<dyn ServesClients>::clone(&by));
         drop(self.clients.set(by));
     }
 

@@ -281,6 +281,12 @@ impl Transactions {
         Some(found)
     }
 
+    /// The aborted transactions that are remembered, in the order of their markers.
+    #[must_use]
+    pub fn aborted(&self) -> &[Aborted] {
+        &self.aborted
+    }
+
     /// The number of aborted transactions that are remembered.
     #[must_use]
     pub fn aborted_count(&self) -> usize {

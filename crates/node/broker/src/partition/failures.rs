@@ -41,12 +41,14 @@ pub enum Attempt {
     EndDivided,
     /// Any write behind a batch that the followers reject.
     Commit,
+    /// Any request for a partition whose only replica has lost its last records.
+    GiveUp,
 }
 
 impl fmt::Display for Attempt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Load => f.write_str("be opened"),
+            Self::Load | Self::GiveUp => f.write_str("be opened"),
             Self::Read(offset) => write!(f, "be read at offset {offset}"),
             Self::ReadCommitted(offset) => {
                 write!(f, "be read at offset {offset} with read_committed")

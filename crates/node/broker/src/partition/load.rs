@@ -4,6 +4,7 @@
 //! A segment is written by one broker in one broker epoch (I1). After a restart the old open
 //! segment is therefore sealed at its durable end, and the partition continues in a new one. That
 //! takes one roll per partition, when a request first needs it; many rolls share a command.
+//! `restart_end.rs` decides where a segment ends whose file has lost records.
 
 use std::sync::Arc;
 
@@ -14,12 +15,18 @@ use walrus_host::spawn_blocking;
 use walrus_metadata::{Coverage, Reason, Roll, SealedAt};
 use walrus_replication::{PartitionLeader, ProducerTable};
 use walrus_storage::{
-    segment::{Extent, ReadError, Segment},
+    segment::{ReadError, Segment},
     store::{Loss, Stores},
 };
-use walrus_types::{Offset, TimestampMs, TopicPartition};
+use walrus_types::{Offset, SegmentId, TimestampMs, TopicPartition};
 
-use super::{Attempt, Partition, cut, mirror, read::segment_id, registry::Unavailable, roll};
+use super::{
+    Attempt, Partition, cut, mirror,
+    read::segment_id,
+    registry::Unavailable,
+    restart_end::{Decision, Evidence},
+    roll,
+};
 use crate::{
     INTERNAL_TOPICS,
     broker::{Broker, TopicView},
@@ -29,11 +36,10 @@ use crate::{
 
 /// The recovered state of a segment from an earlier broker epoch.
 struct Recovered {
-    sealed: SealedAt,
-    producers: ProducerTable,
+    evidence: Evidence,
     segment: Arc<Segment>,
-    /// Its file has bytes after `sealed` in which no batch is intact.
-    has_damaged_end: bool,
+    /// The state at the end of its file; `None` if not all batches can be read.
+    producers: Option<ProducerTable>,
 }
 
 /// Loads a partition that this broker leads.
@@ -60,12 +66,7 @@ pub async fn load(
     }
     let log_start = chain.log_start();
     let (open, producers, segment) = if same_epoch {
-        let table = broker.replicas.fetch_producers(id, open.key.base).await;
-        let table = table.map_err(|why| {
-            let why = format!("the producer state of the sealed segments is not available: {why}");
-            broker.note_failure(id, Attempt::Load, &why);
-            Unavailable::Sealing
-        })?;
+        let table = producers_before(broker, id, open).await?;
         let segment = broker.store.segment(open.key.of(id));
         let found = Arc::clone(&segment);
         let end = spawn_blocking(move || found.end()).await;
@@ -105,6 +106,19 @@ pub async fn load(
     Ok(Partition::new(id, me, is_read_only, leader, &record, segment, context))
 }
 
+/// The producer state at the start of a segment of this broker epoch.
+async fn producers_before(
+    broker: &Broker,
+    id: TopicPartition,
+    open: &walrus_metadata::Open,
+) -> Result<ProducerTable, Unavailable> {
+    broker.replicas.fetch_producers(id, open.key.base).await.map_err(|why| {
+        let why = format!("the producer state of the sealed segments is not available: {why}");
+        broker.note_failure(id, Attempt::Load, &why);
+        Unavailable::Sealing
+    })
+}
+
 /// Continues after a restart, when this broker has the only replica of the open segment.
 async fn restarted(
     broker: &Arc<Broker>,
@@ -128,37 +142,82 @@ async fn restarted(
         warn!(partition = %id, why, "cannot open a partition");
         Unavailable::Loading(why.into())
     })?;
-    let segment = broker.store.segment(chain.open().key.of(id));
-    let now = broker.clock.now();
-    let recovered = spawn_blocking(move || recover(segment, producers, now))
+    let old = chain.open().key.of(id);
+    let store = broker.store.clone();
+    let recovered = spawn_blocking(move || recover(&store, old, producers))
         .await
         .map_err(|stopped| Unavailable::Loading(stopped.to_string().into()))?
         .map_err(|why| {
             warn!(partition = %id, %why, "cannot open a partition");
             Unavailable::Loading(why.to_string().into())
         })?;
-    let Recovered { sealed, producers, segment, has_damaged_end } = recovered;
-    let open = restart(broker, id, chain, sealed, (Coverage::Quorum, Reason::Restart)).await?;
-    if has_damaged_end {
-        report_lost_end(broker, id, sealed.end);
-    }
-    if sealed.end > chain.open().key.base {
-        let state = producers.encode();
-        let end = sealed.end;
-        spawn_blocking(move || roll::seal_files(&segment, state, end));
-    }
+    let Recovered { evidence, segment, producers } = recovered;
+    let (open, end) = seal_own(broker, old, chain, evidence).await?;
+    let is_whole = end == evidence.file.end && !evidence.has_damaged_end;
+    let producers = if let Some(producers) = producers.filter(|_| is_whole) {
+        if end > old.base {
+            let state = producers.encode();
+            spawn_blocking(move || roll::seal_files(&segment, state, end));
+        }
+        producers
+    } else {
+        if evidence.file.end < end {
+            broker.replicas.note_shortened(old);
+        }
+        broker.replicas.complete_soon(old);
+        producers_before(broker, id, &open).await?
+    };
     let segment = broker.store.segment(open.key.of(id));
     Ok((open, producers, segment))
 }
 
-/// No other node has the records, and nothing else would show that they have existed.
+/// Seals the segment `old` of an only replica. Returns the next one, and the end of `old`.
+async fn seal_own(
+    broker: &Arc<Broker>,
+    old: SegmentId,
+    chain: &walrus_metadata::Chain,
+    evidence: Evidence,
+) -> Result<(walrus_metadata::Open, Offset), Unavailable> {
+    let id = old.partition;
+    let unavailable = |why: crate::peer::PeerError| {
+        Unavailable::Loading(format!("its open segment may have lost records: {why}").into())
+    };
+    let mut decision = evidence.decide(chain.log_start(), chain.is_mirror());
+    if decision.seen.is_some() && !chain.is_mirror() {
+        let rest = |decision: Decision| decision.sealed.end..Offset(i64::MAX);
+        while let Some(batches) =
+            broker.replicas.batches_in_tails(old, rest(decision)).await.map_err(unavailable)?
+        {
+            decision.extend(&batches);
+        }
+    }
+    let sealed = decision.sealed_at(broker.clock.now());
+    if evidence.has_damaged_end && sealed.end == old.base {
+        // The segment counts as empty, so the roll deletes its file.
+        broker.replicas.keep_damaged_end(old).await.map_err(unavailable)?;
+    }
+    let how = match decision.seen {
+        Some(seen) => {
+            (Coverage::Lossy { holders: vec![broker.replica_id()], seen }, Reason::Unsafe)
+        }
+        None => (Coverage::Quorum, Reason::Restart),
+    };
+    let open = restart(broker, id, chain, sealed, how).await?;
+    // One event says for all partitions that the disk may have lost their last records.
+    if decision.seen.is_some() && !evidence.may_be_short {
+        report_lost_end(broker, id, sealed.end);
+    }
+    Ok((open, sealed.end))
+}
+
+/// No other node has the records, and nothing says how many they were.
 fn report_lost_end(broker: &Arc<Broker>, id: TopicPartition, from: Offset) {
     let metadata = broker.metadata();
     let Some(topic) = metadata.topic(id.topic) else { return };
     let message = format!(
-        "{}/{} has lost its records from offset {from} on: they are damaged on the disk of its only \
-         replica. New records get these offsets again. Look at the disk, and send the lost records \
-         again",
+        "{}/{} has lost its records from offset {from} on: they are damaged or missing on the disk \
+         of its only replica. New records get these offsets again. Look at the disk, and send the \
+         lost records again",
         topic.name, id.partition
     );
     error!("{message}");
@@ -224,15 +283,18 @@ async fn restart(
 
 /// Reads the end of the open segment and rebuilds the producer state. May block on the disk.
 fn recover(
-    segment: Arc<Segment>,
+    store: &Stores,
+    id: SegmentId,
     mut producers: ProducerTable,
-    now: TimestampMs,
 ) -> Result<Recovered, ReadError> {
-    let Extent { end, bytes, max_timestamp, sealed: _, digest: _ } = segment.load()?;
-    feed(&mut producers, &segment, end, end)?;
-    let has_damaged_end = matches!(segment.end(), Err(ReadError::Damaged { .. }));
-    let sealed = SealedAt::new(end, bytes, max_timestamp, now);
-    Ok(Recovered { sealed, producers, segment, has_damaged_end })
+    let segment = store.segment(id);
+    let evidence = Evidence::read(store, id)?;
+    let end = evidence.file.end;
+    let fed = feed(&mut producers, &segment, end, end);
+    if let Err(why) = &fed {
+        warn!(segment = %id, %why, "cannot read all batches of an open segment; it is sealed with its damage");
+    }
+    Ok(Recovered { evidence, segment, producers: fed.ok().map(|()| producers) })
 }
 
 /// After a crash, segments may be sealed in the metadata but not on disk: seals the newest ones, up

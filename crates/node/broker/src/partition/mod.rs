@@ -28,6 +28,7 @@ pub mod read;
 mod refused;
 pub mod registry;
 pub mod remote_read;
+mod restart_end;
 pub mod resume;
 pub mod roll;
 mod roll_queue;

@@ -21,6 +21,7 @@ use walrus_types::{NodeId, Offset, batch, batch::BatchHeader};
 use super::{
     Replicas,
     asking::reading_order,
+    jobs::blocking,
     messages::{self, CopyOrder, CopyReply, PeerAddress, ProducersRequest, ReadRequest, Wanted},
     open::{SegmentState, segment_state},
     segment::{NotTaken, Replica},
@@ -198,6 +199,13 @@ impl Replicas {
         let SegmentState::Sealed(sealed) = segment_state(chain, id) else {
             return Err(PeerError::failed("the segment is not sealed"));
         };
+        if chain.is_some_and(|chain| !chain.gaps_of(id.into()).is_empty()) {
+            let replicas = Arc::clone(self);
+            let copy = blocking(move || replicas.rewritten(id)).await?;
+            if let Some(copy) = copy.map_err(PeerError::failed)? {
+                return Box::pin(self.restore_from_copy(replica, copy, sealed.end)).await;
+            }
+        }
         let gap = chain.and_then(|chain| chain.gap_at_end(id.into()));
         if let Some(gap) = gap.filter(|gap| replica.marks().end >= gap.from) {
             return self.fill_gap(replica, gap, sealed).await;
@@ -225,7 +233,23 @@ impl Replicas {
                 Err(CopyError::Here(why)) => return Err(why),
             }
         }
+        if members == [self.me] && Box::pin(self.copy_from_tails(replica, sealed.end)).await? {
+            return Ok(());
+        }
         Err(PeerError::NotReady(failed))
+    }
+
+    /// Copies the next batches before `to` from a tail in the bucket. Returns whether one has them.
+    async fn copy_from_tails(&self, replica: &Arc<Replica>, to: Offset) -> Result<bool, PeerError> {
+        let from = replica.marks().end;
+        let Some(batches) = self.batches_in_tails(replica.id(), from..to).await? else {
+            return Ok(false);
+        };
+        let target = OpenReplica { replicas: self, replica, to };
+        let stored = self.store_batches(&target, &batches, to).await;
+        stored.map_err(|why| why.with_source(self.me.node))?;
+        info!(segment = %replica.id(), %from, to = %replica.marks().end, "copied missing records from a tail in the bucket");
+        Ok(true)
     }
 
     /// Copies from `source` until the log ends at `to` and is durable.

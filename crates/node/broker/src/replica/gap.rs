@@ -1,20 +1,31 @@
 //! Sealed segments that have lost records for good (`walrus_metadata::Gap`).
 //!
-//! Before an operator gives such records up, every node says what remains of the segment on its
-//! disks. Afterwards the node that has the most appends the batches that take the other offsets.
+//! Before such records are given up, every node says what remains of the segment on its disks.
+//! Afterwards the node that has the most stores the batches that take the other offsets. It appends
+//! them if its file ends at the gap, and otherwise writes the file again (`rewrite.rs`).
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tracing::info;
+use tokio::time::sleep;
+use tracing::{info, warn};
 use walrus_metadata::{Chain, Gap, Sealed};
 use walrus_replication::{DividedTransaction, ProducerTable};
-use walrus_storage::store::Loss;
+use walrus_storage::{segment::Segment, store::Loss};
 use walrus_types::{Offset, SegmentId, TopicPartition, batch};
 
-use super::{Replicas, copy::OpenReplica, jobs::blocking, segment::Replica, table::feed};
+use super::{
+    Replicas, copy::OpenReplica, jobs::blocking, read::read_failure, rewrite::DAMAGED,
+    segment::Replica,
+};
 use crate::{deletion::Occasion, peer::PeerError};
+
+/// The first pause before a file is looked at again; it doubles each time.
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// The longest pause while a file is being completed.
+const COMPLETION_PAUSE_MAX: Duration = Duration::from_secs(1);
 
 /// What a node has of a segment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,7 +44,8 @@ impl Replicas {
         if self.store.loss(id) == Some(Loss::Failed) {
             return Remains::OnFailedDisk;
         }
-        match self.store.segment(id).load() {
+        let copy = self.rewritten(id);
+        match copy.and_then(|copy| copy.unwrap_or_else(|| self.store.segment(id)).load()) {
             Ok(extent) => Remains::Start { end: extent.end, bytes: extent.bytes },
             Err(why) => Remains::Unreadable(why.to_string()),
         }
@@ -54,20 +66,13 @@ impl Replicas {
         if id.revision > 0 {
             return Ok(Vec::new());
         }
-        let mut table = if follows_gap {
+        let before = if follows_gap {
             ProducerTable::starting_at(id.base)
         } else {
             self.fetch_producers(id.partition, id.base).await?
         };
-        let segment = self.store.segment(id);
-        blocking(move || {
-            feed(&mut table, &segment, offset, offset).map_err(PeerError::failed)?;
-            if table.end() != offset {
-                return Err(PeerError::Failed(format!("{id} ends at {} here", table.end())));
-            }
-            Ok(table.transactions().open_before(offset))
-        })
-        .await?
+        let table = self.table_inside(id, before, offset).await?;
+        Ok(table.transactions().open_before(offset))
     }
 
     /// Starts to fill the gaps that are new since `old`, if this broker is their keeper.
@@ -77,15 +82,117 @@ impl Replicas {
         old: Option<&Chain>,
         new: &Chain,
     ) {
-        for (key, gap) in new.gaps() {
-            let is_new = old.is_none_or(|old| old.gaps().get(key) != Some(gap));
+        for (key, gaps) in new.gaps() {
+            let is_new = old.is_none_or(|old| old.gaps().get(key) != Some(gaps));
             if is_new && new.is_member(*key, self.me) {
                 // The replica may be in a long pause between two attempts to fetch the records.
                 if let Some(replica) = self.opened(key.of(id)) {
                     self.forget(&replica);
                 }
-                self.finish_soon(key.of(id));
+                self.complete_soon(key.of(id));
             }
+        }
+    }
+
+    /// Starts to complete a sealed segment whose file may be damaged, and to fill its gaps.
+    pub(crate) fn complete_soon(self: &Arc<Self>, id: SegmentId) {
+        let replicas = Arc::clone(self);
+        self.jobs.spawn(async move {
+            let mut pause = PAUSE_MIN;
+            while let Err(why) = Box::pin(replicas.complete(id)).await {
+                warn!(segment = %id, %why, "cannot replace the damaged parts of a segment now; will retry");
+                sleep(pause).await;
+                pause = (pause * 2).min(PAUSE_MAX);
+            }
+        });
+    }
+
+    async fn complete(self: &Arc<Self>, id: SegmentId) -> Result<(), PeerError> {
+        let alone = self.replacing.lock().await;
+        let Some(chain) = self.chain(id.partition) else { return Ok(()) };
+        let sealed = chain.sealed().get(&id.into()).filter(|_| chain.is_member(id.into(), self.me));
+        let Some(sealed) = sealed else { return Ok(()) };
+        self.set_aside_for_gaps(id, &chain, sealed).await?;
+        drop(alone);
+
+        let segment = self.store.segment(id);
+        let file = Arc::clone(&segment);
+        let replicas = Arc::clone(self);
+        let looked =
+            blocking(move || Ok((file.load()?, file.end().is_ok(), replicas.rewritten(id)?)));
+        let (extent, has_end, copy) = looked.await?.map_err(read_failure)?;
+        if !has_end {
+            // The damaged end stays until its records are in the bucket or in a gap.
+            if self.find_rest(id, sealed, extent.end).await.is_err() {
+                return Ok(());
+            }
+            self.remove_damaged_end(&segment).await?;
+        }
+        self.finish_soon(id);
+        if copy.is_some() {
+            self.end_rewrite(id).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the copy of a rewritten segment as soon as its file is complete again.
+    async fn end_rewrite(self: &Arc<Self>, id: SegmentId) -> Result<(), PeerError> {
+        let mut pause = PAUSE_MIN;
+        loop {
+            let alone = self.replacing.lock().await;
+            let segment = self.store.segment(id);
+            let is_sealed = blocking(move || segment.is_sealed().unwrap_or(false)).await?;
+            if is_sealed || !self.is_member(id) {
+                self.flush_behind().await?;
+                self.remove_copy(id).await?;
+                self.changed_files.lock().insert(id);
+                return Ok(());
+            }
+            drop(alone);
+            sleep(pause).await;
+            pause = (pause * 2).min(COMPLETION_PAUSE_MAX);
+            self.finish_soon(id);
+        }
+    }
+
+    /// The segments whose damaged parts were replaced since the last call. The scrubber checks them
+    /// again, which ends their finding.
+    pub(crate) fn take_changed_files(&self) -> Vec<SegmentId> {
+        std::mem::take(&mut *self.changed_files.lock()).into_iter().collect()
+    }
+
+    /// Moves the damaged bytes after the last intact batch to the quarantine. They hide where the file
+    /// ended, which matters only until the metadata has the end of the segment.
+    pub(super) async fn remove_damaged_end(&self, segment: &Arc<Segment>) -> Result<(), PeerError> {
+        // Otherwise a second caller could truncate what was appended after the first one.
+        let _alone = self.replacing.lock().await;
+        let store = self.store.clone();
+        let segment = Arc::clone(segment);
+        blocking(move || {
+            let end = segment.load().map_err(read_failure)?.end;
+            if segment.end().is_ok() {
+                return Ok(());
+            }
+            store.quarantine_damaged_end(segment.id(), DAMAGED).map_err(PeerError::failed)?;
+            let truncated = segment.truncate(end, Box::new(|_durable_with_the_seal| {}));
+            truncated.map_err(PeerError::failed)?;
+            warn!(segment = %segment.id(), %end, "moved the damaged end of a segment to the quarantine");
+            Ok(())
+        })
+        .await?
+    }
+
+    /// Copies the damaged end of a segment that is about to leave the chain to the quarantine.
+    pub(crate) async fn keep_damaged_end(&self, id: SegmentId) -> Result<(), PeerError> {
+        let store = self.store.clone();
+        let kept = blocking(move || store.quarantine_damaged_end(id, DAMAGED)).await?;
+        kept.map(drop).map_err(PeerError::failed)
+    }
+
+    /// Continues what a restart has interrupted in the segments with gaps.
+    pub(super) fn resume_gaps(self: &Arc<Self>) {
+        for (id, chain) in self.state().partitions() {
+            self.follow_gaps(id, None, chain);
         }
     }
 
@@ -103,8 +210,9 @@ impl Replicas {
         let target = OpenReplica { replicas: self, replica, to: gap.to };
         let filled = self.store_batches(&target, &batches.slice(stored_bytes..), gap.to).await;
         filled.map_err(|why| why.with_source(self.me.node))?;
+        self.changed_files.lock().insert(replica.id());
         walrus_types::rare::Branch::GapFilled.reached();
-        info!(segment = %replica.id(), from = %gap.from, to = %gap.to, "consumers pass the offsets that an operator has given up");
+        info!(segment = %replica.id(), from = %gap.from, to = %gap.to, "consumers pass the offsets that were given up");
         Ok(())
     }
 

@@ -4,7 +4,7 @@
 //!  peer/server ── append.rs ──> segment.rs ──> Segment (store) ──> flush ──> answer to the leader
 //!                 fence.rs  ──> fences, durable behind all accepted appends ──> reports
 //!  metadata    ── end.rs    ──> truncate, copy, finish: a sealed segment
-//!                 gap.rs    ──> batches for the offsets that an operator has given up
+//!                 gap.rs    ──> batches for the offsets that were given up; rewrite.rs inside a file
 //!             unconfirmed.rs ─> copies from before a forced seal, until they count
 //!               surplus.rs  ──> records that the log does not have, to the quarantine
 //!  other brokers ─ read.rs  ──> batches and producer state for other replicas
@@ -12,6 +12,8 @@
 //!  controller  ── repair.rs ──> copies of sealed segments, to become a replica
 //!  leader      ─ revision.rs ─> compacted segments
 //!  scrubber    ── scrub.rs  ──> damaged batches from other replicas
+//!                 damage.rs ──> what nobody can heal; walk.rs passes it, by lost_markers.rs
+//!  start       shortened.rs ──> only replicas that have lost records; tails.rs looks in the bucket
 //! ```
 //!
 //! [`walrus_replication::ReplicaSegment`] decides; this module has the locks, the bytes and the
@@ -28,30 +30,37 @@ mod append;
 pub(crate) mod asking;
 mod consumers;
 mod copy;
+mod damage;
 mod end;
 mod fence;
 mod gap;
 mod jobs;
+mod lost_markers;
 pub mod messages;
 mod open;
 mod read;
 mod repair;
 mod revision;
+mod rewrite;
 mod scrub;
 mod segment;
+mod shortened;
 mod surplus;
 pub(crate) mod table;
+mod tails;
 mod unconfirmed;
+mod walk;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fmt,
-    sync::{Arc, OnceLock},
+    sync::{Arc, OnceLock, Weak},
     time::Duration,
 };
 
 pub use consumers::Follower;
 pub use copy::{Pace, PeerSources, Sources};
+pub use damage::{Damage, Replacement};
 pub use gap::Remains;
 pub use open::OpenError;
 use parking_lot::{Mutex, RwLock};
@@ -59,12 +68,16 @@ pub use revision::Piece;
 pub use scrub::{HealedState, Scrubbed, StateOrigin};
 pub use table::{feed, read_state};
 use tokio::sync::{Mutex as AsyncMutex, watch};
+pub use walk::Coordinators;
 use walrus_metadata::{Chain, Metadata};
 use walrus_replication::{Fences, ProducerTable, ReplicaId, ReplicaSegment, Writer};
-use walrus_storage::{segment::Segment, store::Stores};
+use walrus_storage::{
+    segment::{DamagedPart, Segment},
+    store::Stores,
+};
 use walrus_types::{BrokerEpoch, Epoch, Offset, SegmentId, TopicPartition};
 
-use self::{jobs::Jobs, open::Slot, repair::RepairCopies, segment::Replica};
+use self::{jobs::Jobs, open::Slot, repair::RepairCopies, segment::Replica, tails::Tails};
 use crate::{bucket::ClusterBucket, counters::Metrics, peer::PeerError};
 
 /// How long a request waits for the metadata that it needs.
@@ -107,6 +120,19 @@ pub struct Replicas {
     slots: RwLock<BTreeMap<SegmentId, Arc<Slot>>>,
     own: OnceLock<Arc<dyn OwnLeadership>>,
     bucket: OnceLock<Arc<ClusterBucket>>,
+    tails: Tails,
+    coordinators: OnceLock<Weak<dyn Coordinators>>,
+    /// Sealed segments that may lack records which they had while they were open; a few for each
+    /// partition at most.
+    shortened: Mutex<BTreeSet<SegmentId>>,
+    /// What the last check of each damaged segment could not heal.
+    unhealed: Mutex<BTreeMap<SegmentId, Vec<DamagedPart>>>,
+    /// Held while the damaged parts of a file are replaced or removed.
+    replacing: AsyncMutex<()>,
+    /// Segments whose gaps were filled, until the scrubber takes them.
+    changed_files: Mutex<BTreeSet<SegmentId>>,
+    /// Held while the producer state of a damaged segment is saved.
+    saving_state: AsyncMutex<()>,
     /// Producer state for partitions that this broker will lead, as of the base of their open
     /// segments.
     next_tables: Mutex<BTreeMap<TopicPartition, ProducerTable>>,
@@ -141,6 +167,13 @@ impl Replicas {
             slots: RwLock::default(),
             own: OnceLock::new(),
             bucket: OnceLock::new(),
+            tails: Tails::default(),
+            coordinators: OnceLock::new(),
+            shortened: Mutex::default(),
+            unhealed: Mutex::default(),
+            replacing: AsyncMutex::default(),
+            changed_files: Mutex::default(),
+            saving_state: AsyncMutex::default(),
             next_tables: Mutex::default(),
             rebuild_warned_at: Mutex::default(),
             repairs: RepairCopies::default(),
@@ -150,6 +183,7 @@ impl Replicas {
         });
         *replicas.opened_with.lock() = Some(replicas.state());
         replicas.remove_given_up();
+        replicas.resume_gaps();
         replicas.jobs.spawn(Arc::clone(&replicas).finish_all_sealed());
         replicas
     }
@@ -162,6 +196,11 @@ impl Replicas {
     /// Sets where segments without a usable replica are read. Only the first call counts.
     pub(crate) fn set_bucket(&self, bucket: Arc<ClusterBucket>) {
         let _there = self.bucket.set(bucket);
+    }
+
+    /// Sets who knows the outcomes of transactions. Only the first call counts.
+    pub(crate) fn set_coordinators(&self, coordinators: Weak<dyn Coordinators>) {
+        let _there = self.coordinators.set(coordinators);
     }
 
     /// Aborts all tasks; the next start finds unfinished work again.

@@ -56,13 +56,15 @@ pub enum Scrubbed {
 pub enum Source {
     Replica(ReplicaId),
     Bucket(Object),
+    /// The tails in the bucket, while it lacks the segment's object.
+    Tails,
 }
 
 impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Replica(replica) => replica.node.fmt(f),
-            Self::Bucket(_) => f.write_str("the bucket"),
+            Self::Bucket(_) | Self::Tails => f.write_str("the bucket"),
         }
     }
 }
@@ -157,7 +159,7 @@ impl Replicas {
                 if let Err(why) = self.find_rest(id, sealed, extent.end).await {
                     return Ok(Scrubbed::Damaged { offsets: extent.end..sealed.end, why });
                 }
-                truncate_damaged_end(&segment, extent.end).await?;
+                self.remove_damaged_end(&segment).await?;
             }
             // The file is missing or short: it is completed as after a start.
             self.jobs.spawn(Arc::clone(self).finish_later(id, sealed.leader == self.me.node));
@@ -169,13 +171,14 @@ impl Replicas {
             return Ok(Scrubbed::NotYet);
         };
         let (Some(first), Some(last)) = (parts.first(), parts.last()) else {
+            self.note_unhealed(id, &[]);
             return Ok(Scrubbed::Intact);
         };
         let offsets = first.from.offset..last.to.offset;
         let mut refusals = Vec::new();
         let mut left = parts;
         let mut sources = self.other_replicas(sealed);
-        sources.extend(Object::of(&self.state(), id).map(Source::Bucket));
+        sources.extend(self.in_bucket(id));
         for source in &sources {
             // Batches with valid checksums are replaced only by those that have the digest.
             if let Some(digest) = digest
@@ -198,18 +201,20 @@ impl Replicas {
             }
             left = check(&segment, extent, digest, pace, read).await?.unwrap_or(left);
             if left.is_empty() {
+                self.note_unhealed(id, &[]);
                 return Ok(Scrubbed::Healed { offsets, source: *source });
             }
             let why = copied.err().map_or(OTHER_DIGEST.into(), |why| why.to_string());
             refusals.push(format!("{source}: {why}"));
         }
+        self.note_unhealed(id, &left);
         Ok(Scrubbed::Damaged { offsets, why: why_unhealed(&refusals) })
     }
 
     /// The damage of an only replica that lacks its last records, unless the bucket gives them. Its
     /// completion would wait for ever.
     async fn short_only_replica(
-        &self,
+        self: &Arc<Self>,
         segment: &Arc<Segment>,
         sealed: &Sealed,
     ) -> Result<Option<Scrubbed>, PeerError> {
@@ -229,6 +234,11 @@ impl Replicas {
         Ok(None)
     }
 
+    fn in_bucket(&self, id: SegmentId) -> Option<Source> {
+        let object = Object::of(&self.state(), id).map(Source::Bucket);
+        object.or_else(|| self.may_have_tails(id).then_some(Source::Tails))
+    }
+
     fn other_replicas(&self, sealed: &Sealed) -> Vec<Source> {
         let others = sealed.replicas.iter().filter(|replica| **replica != self.me).copied();
         others.map(Source::Replica).collect()
@@ -236,18 +246,25 @@ impl Replicas {
 
     /// Checks that the records from `from` on can be copied from another replica or the bucket, or
     /// are not needed. Until then a damaged end stays in the file, so that health keeps reporting it.
-    async fn find_rest(&self, id: SegmentId, sealed: &Sealed, from: Offset) -> Result<(), String> {
+    pub(super) async fn find_rest(
+        self: &Arc<Self>,
+        id: SegmentId,
+        sealed: &Sealed,
+        from: Offset,
+    ) -> Result<(), String> {
         let chain = self.chain(id.partition);
         let gap = chain.as_deref().and_then(|chain| chain.gap_at_end(id.into()));
         let records_end = gap.map_or(sealed.end, |gap| gap.from);
-        if from >= records_end {
+        if from >= records_end || self.is_being_rewritten(id).await {
             return Ok(());
         }
         // The completion asks unconfirmed members as well.
         let mut members = chain.map(|chain| chain.members(id.into())).unwrap_or_default();
         members.retain(|member| member.node != self.me.node);
         let mut sources: Vec<Source> = members.into_iter().map(Source::Replica).collect();
-        sources.extend(Object::of(&self.state(), id).map(Source::Bucket));
+        // The completion turns to tails only for an only replica.
+        let is_only = sources.is_empty();
+        sources.extend(self.in_bucket(id).filter(|source| is_only || *source != Source::Tails));
         let mut refusals = Vec::new();
         for source in sources {
             match self.batches_of(source, id, from..sealed.end).await {
@@ -302,6 +319,9 @@ impl Replicas {
         let source = match source {
             Source::Replica(replica) => replica,
             Source::Bucket(object) => return self.batches_in_bucket(object, from..to).await,
+            Source::Tails => {
+                return self.batches_in_tails(segment, from..to).await?.ok_or_else(|| lacks(from));
+            }
         };
         let address = peer_address(&self.state(), source);
         let address = address.ok_or_else(|| PeerError::failed("it has another disk now"))?;
@@ -314,19 +334,6 @@ impl Replicas {
 
 fn why_unhealed(refusals: &[String]) -> String {
     if refusals.is_empty() { "no other node has a replica".into() } else { refusals.join("; ") }
-}
-
-/// Removes the damaged bytes after the last intact batch. They hide where the file ended, which
-/// matters only until the metadata has the end of the segment.
-async fn truncate_damaged_end(segment: &Arc<Segment>, end: Offset) -> Result<(), PeerError> {
-    let damaged = Arc::clone(segment);
-    let truncated = blocking(move || damaged.truncate(end, Box::new(|_durable_with_the_seal| {})));
-    truncated.await?.map_err(PeerError::failed)?;
-    tracing::warn!(
-        segment = %segment.id(), %end,
-        "truncated the damaged end of a segment; missing records are copied from another replica or the bucket"
-    );
-    Ok(())
 }
 
 const fn whole(id: SegmentId, extent: Extent) -> DamagedPart {

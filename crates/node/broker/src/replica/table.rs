@@ -81,26 +81,34 @@ impl Replicas {
             if let Some(table) = self.table_without_compacted_state(id, end).await?.filter(suits) {
                 return Ok(table);
             }
-            self.table_from_batches(id, end).await.filter(suits).ok_or(why)
+            self.table_from_batches(id, end).await?.filter(suits).ok_or(why)
         })
     }
 
     /// Adds the batches of the segment that ends at `end` to the state before it, which another node
     /// has. That is all that is left when this node has the only copy of the segment, and was
-    /// absent at its seal.
+    /// absent at its seal, or when the segment is damaged.
+    ///
+    /// # Errors
+    /// The damage in the segment cannot be passed now.
     async fn table_from_batches(
         self: &Arc<Self>,
         id: TopicPartition,
         end: Offset,
-    ) -> Option<ProducerTable> {
-        let chain = self.chain(id)?;
-        let (key, _) = before(&chain, end)?;
-        if !chain.is_member(key, self.me) {
-            return None;
-        }
-        let earlier = self.fetch_producers(id, key.base).await.ok()?;
+    ) -> Result<Option<ProducerTable>, PeerError> {
+        let Some(chain) = self.chain(id) else { return Ok(None) };
+        let own = before(&chain, end).filter(|(key, _)| chain.is_member(*key, self.me));
+        let Some((key, sealed)) = own else { return Ok(None) };
+        // The bucket has the true state of an uploaded segment, so none is decided here.
+        let may_pass_damage = has_producers(key.of(id)) && sealed.folder == 0;
+        let Ok(earlier) = self.fetch_producers(id, key.base).await else { return Ok(None) };
         let replicas = Arc::clone(self);
-        blocking(move || replicas.table_on_disk(id, &chain, end, Some(earlier))).await.ok()?
+        let known = Some(earlier.clone());
+        let table = blocking(move || replicas.table_on_disk(id, &chain, end, known)).await?;
+        if table.is_some() || !may_pass_damage {
+            return Ok(table);
+        }
+        Box::pin(self.table_across_damage(key.of(id), earlier, end)).await
     }
 
     /// The state at the end of the newest segment before `base` that the bucket has, with the
@@ -259,7 +267,7 @@ impl Replicas {
         match Box::pin(self.table_from_others(id, end..end)).await {
             Ok(table) => Some(table),
             Err(why) => {
-                let table = self.table_from_batches(id, end).await;
+                let table = self.table_from_batches(id, end).await.ok().flatten();
                 if table.is_none() {
                     walrus_types::rare::Branch::SealWithoutState.reached();
                     // A broker that needs it asks one that has it.

@@ -157,6 +157,7 @@ impl Scrubber<'_> {
         for (id, end) in self.broker.store.each().flat_map(|store| store.take_short()) {
             self.note_truncated(id, end);
         }
+        self.suspects.extend(self.broker.replicas.take_changed_files());
         let mut known = self.broker.scrubs.damaged_ids();
         known.retain(|id| !self.states.is_lost(*id));
         let found = self

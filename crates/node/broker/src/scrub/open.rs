@@ -102,7 +102,11 @@ pub(super) fn find_short(broker: &Broker) {
         for (id, reached) in all {
             let bytes = store.log_file_bytes(id);
             if own_open(broker, &metadata, id).is_none() {
-                if matches!(bytes, Ok(None)) {
+                // The record of a sealed segment says that its missing records are to be given up.
+                let chain = metadata.partition(id.partition);
+                let is_only =
+                    chain.is_some_and(|chain| chain.members(id.into()) == [broker.replica_id()]);
+                if matches!(bytes, Ok(None)) && !is_only {
                     store.forget_reached(id);
                 }
                 continue;

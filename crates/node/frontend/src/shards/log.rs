@@ -44,6 +44,8 @@ pub enum LoadError {
     Damaged(#[from] RecordsError),
     #[error("the log could not be read beyond offset {0}")]
     NoProgress(Offset),
+    #[error("records of the log were given up while it was read")]
+    Cut,
 }
 
 /// A record of the log, with the header of its batch.

@@ -5,10 +5,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use futures::future::{join, join_all};
+use futures::future::{BoxFuture, join, join_all};
 use tokio::time::timeout;
 use tracing::{info, warn};
-use walrus_broker::partition::{Attempt, MarkerSender};
+use walrus_broker::{
+    partition::{Attempt, MarkerSender},
+    replica::Coordinators,
+};
 use walrus_replication::DividedTransaction;
 use walrus_transactions::Verdict;
 use walrus_types::{
@@ -46,6 +49,30 @@ pub(crate) async fn run(frontend: Arc<Frontend>) {
     tokio::select! {
         () = work => {}
         () = frontend.broker.draining() => {}
+    }
+}
+
+impl Coordinators for Frontend {
+    fn endings(
+        self: Arc<Self>,
+        id: TopicPartition,
+        open: Vec<DividedTransaction>,
+    ) -> BoxFuture<'static, Result<Vec<Option<Ending>>, String>> {
+        Box::pin(async move {
+            let asked: Vec<_> = open.iter().map(|transaction| (id, *transaction)).collect();
+            let purpose = Purpose::Plan([].into());
+            let verdicts = self.transactions.verdicts(&self.broker, &asked, purpose).await?;
+            let metadata = self.broker.metadata();
+            let mut endings = Vec::new();
+            for transaction in &open {
+                endings.push(match verdicts.of(&metadata, id, transaction).1 {
+                    Verdict::Decided(ending) => Some(ending),
+                    Verdict::Unknown => Some(Ending::Abort),
+                    Verdict::Ongoing => None,
+                });
+            }
+            Ok(endings)
+        })
     }
 }
 

@@ -19,7 +19,13 @@ impl Logs for CurrentLogs {
         let metadata = self.0.metadata();
         let topic = metadata.topic_named(name)?;
         let partition = PartitionIndex(*index);
-        let epoch = topic.partition(partition)?.open().key.epoch;
+        let chain = topic.partition(partition)?;
+        let mut epoch = chain.open().key.epoch;
+        // Nobody writes that segment any more. If it has lost records, they are not of this
+        // transaction, which must not be aborted for them.
+        if metadata.is_left_to_its_node(chain) {
+            epoch = epoch.next();
+        }
         Some((TopicPartition { topic: topic.id, partition }, epoch))
     }
 

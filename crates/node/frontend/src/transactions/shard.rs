@@ -93,8 +93,9 @@ impl Coordinates for Shard {
     ) -> BoxFuture<'a, Result<Arc<Self>, LoadError>> {
         Box::pin(async move {
             let mut loader = Loader::default();
-            let metadata = broker.metadata();
-            let cut = metadata.partition(partition.id()).map(|chain| chain.divided_before());
+            let last_cut =
+                || broker.metadata().partition(partition.id()).map(|chain| chain.divided_before());
+            let cut = last_cut();
             let mut replay = |stored: log::Stored<'_>| {
                 let record = Record::decode(stored.key, stored.value)?;
                 if Some(stored.header.base_offset) < cut {
@@ -105,6 +106,9 @@ impl Coordinates for Shard {
                 Ok(())
             };
             let log::Read { records, took_ms } = log::read(broker, partition, &mut replay).await?;
+            if last_cut() != cut {
+                return Err(LoadError::Cut);
+            }
             if records > 0 {
                 info!(partition = %partition.id(), records, took_ms, "transaction coordinator loaded");
             }
