@@ -73,7 +73,7 @@ fn consumers_pass_a_segment_that_is_given_up_and_no_outcome_changes() -> Result<
     commit(&cluster, "behind", 1)?;
     commit(&cluster, "past", 6)?;
     let refusal = cluster.ctl(&GIVE_UP).err().context("nothing is lost yet")?;
-    ensure!(format!("{refusal:#}").contains("topic delete-records t/0"), "{refusal:#}");
+    ensure!(format!("{refusal:#}").contains("no sealed records of t/0"), "{refusal:#}");
 
     lose_segment(&mut cluster)?;
 

@@ -114,7 +114,7 @@ impl MenuItem {
                 format!("unsafe-seal {} without its lost replicas", wanted.subject())
             }
             Self::Plan(wanted @ Wanted::GiveUpSegments { .. }) => {
-                format!("give up the lost segments of {}", wanted.subject())
+                format!("give up the lost records of {}", wanted.subject())
             }
             Self::Plan(other) => format!("{} {}", other.verb().replace('_', " "), other.subject()),
             Self::Task(Task::Undo(Some(_))) => "undo this change".to_owned(),

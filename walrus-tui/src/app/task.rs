@@ -77,7 +77,7 @@ pub const FORMS: &[Form] = &[
     of("voters ", "NODE NODE NODE, or auto", "choose the voters of the metadata quorum"),
     of("promote ", "LINK TOPIC...", "make mirrors writable"),
     of("unsafe-seal ", "TOPIC/PARTITION", "continue a partition without its lost replicas"),
-    of("give-up ", "TOPIC/PARTITION", "give up the lost segments of a partition"),
+    of("give-up ", "TOPIC/PARTITION", "give up the lost records of a partition"),
     of("cancel ", "OPERATION", "cancel an operation"),
     of("stop ", "RUN", "stop a playbook run"),
 ];

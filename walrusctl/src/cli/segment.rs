@@ -117,13 +117,14 @@ Examples:
         #[command(flatten)]
         how: Planned,
     },
-    /// Give up the sealed segments of a partition that are permanently lost (loses their records)
+    /// Give up the records of a partition that are permanently lost or damaged (loses them)
     ///
     /// Consumers stop at a sealed segment that is on no running node and in no bucket, and a new
-    /// leader may reject writes. This command gives up the missing offsets. Consumers then skip
-    /// these offsets, and all other records stay. If one of the missing nodes can still be started,
-    /// start it instead: then nothing is lost. The plan is shown first, with the transactions and
-    /// groups that are affected.
+    /// leader may reject writes. They also stop at damaged records that have no intact copy. This
+    /// command gives up the missing offsets or, if none are missing, the damaged ones. Consumers
+    /// then skip these offsets, and all other records stay. If one of the missing nodes can still
+    /// be started, start it instead: then nothing is lost. The plan is shown first, with the
+    /// transactions and groups that are affected.
     #[command(after_help = "\
 Examples:
   walrusctl segment give-up orders/0 --dry-run

@@ -135,7 +135,7 @@ impl Wanted {
             Self::TransferRaft { .. } => "transfer the metadata leader to",
             Self::UnsafeSeal { .. } => "unsafe-seal",
             Self::UnsafeSealWithout { .. } => "unsafe-seal without",
-            Self::GiveUpSegments { .. } => "give up the lost segments of",
+            Self::GiveUpSegments { .. } => "give up the lost records of",
             Self::DrainLeaders { .. } => "drain the leaders of",
             Self::MoveLeader { .. } => "move the leader of",
             Self::SetVoters { .. } => "set the voters to",

@@ -310,9 +310,15 @@ codes! {
             means "80 % of the [limit](production.md#limits) of producer ids in one partition is \
                 used. At the limit the oldest are forgotten, and their retries can be duplicates",
             remedy "make applications reuse their producers";
+        RecordsLost = "records_lost", "warning for an hour, then a note",
+            means "records were missing or damaged on a node's disk and had no other copy, so the \
+                node [gave them up](recovery.md#an-only-replica-loses-records)",
+            remedy "check the disk, and send the records again. The finding ends after a week, or \
+                when the topic is deleted";
         Loss = "loss", "warning",
-            means "a segment was sealed by `segment unsafe-seal` and may lack acknowledged \
-                records",
+            means "a segment may lack acknowledged records. It was sealed by `segment \
+                unsafe-seal`, or its only replica [did not know where it \
+                ended](recovery.md#an-only-replica-loses-records)",
             remedy "`walrusctl segment chain` shows the offsets. The finding ends when retention \
                 deletes the segment";
         BelowTarget = "below_target", "note",

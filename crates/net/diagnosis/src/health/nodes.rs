@@ -229,22 +229,10 @@ fn damaged(id: NodeId, all: &[DamagedSegment], kind: DamageKind) -> Option<Findi
             );
             let next = "if a replica is down or the bucket's object is missing, bring it back, and \
                         the node heals the segment";
-            critical(FindingCode::SegmentDamaged, id, what)
-                .next(next)
-                .last_resort(
-                    format!(
-                        "if no intact copy is left: walrusctl topic delete-records \
-                         {topic}/{partition} --before the end of the segment"
-                    ),
-                    format!("this segment and all earlier records of {topic}/{partition}"),
-                )
-                .last_resort(
-                    format!(
-                        "or stop {id} and run walrusctl segment give-up {topic}/{partition} \
-                         (docs/disks.md)"
-                    ),
-                    format!("all sealed segments of {topic}/{partition} that only {id} has"),
-                )
+            critical(FindingCode::SegmentDamaged, id, what).next(next).last_resort(
+                format!("if no intact copy is left: walrusctl segment give-up {topic}/{partition}"),
+                format!("the damaged records of {topic}/{partition}, which its plan lists"),
+            )
         }
         DamageKind::ProducerState => {
             let what = format!("{state} is damaged on the disk of {id} and not healed yet: {why}");

@@ -133,6 +133,26 @@ pub fn records_on_lost_disk(id: NodeId, partitions: &[String]) -> Option<Finding
     ))
 }
 
+/// Records that `id` has given up by itself, oldest first, each with the time since then.
+pub fn records_lost(id: NodeId, losses: &[(&str, u64)]) -> Option<Finding> {
+    const WARNING_FOR_MS: u64 = 3_600_000;
+    const NOTE_FOR_MS: u64 = 7 * 24 * WARNING_FOR_MS;
+    let mut recent = losses.to_vec();
+    recent.retain(|(_, age_ms)| *age_ms < NOTE_FOR_MS);
+    let (newest, age_ms) = recent.last()?;
+    let what = format!("records are lost: {newest}{}", and_more(&recent));
+    let next = format!(
+        "check the disk of {id} (smartctl, dmesg), and send the lost records again; walrusctl op \
+         list shows all losses; this finding becomes a note after an hour, and ends after a week"
+    );
+    let found = if *age_ms < WARNING_FOR_MS {
+        warning(FindingCode::RecordsLost, id, what)
+    } else {
+        note(FindingCode::RecordsLost, id, what)
+    };
+    Some(found.next(next))
+}
+
 /// The settings of `id` name directories that it does not use.
 pub fn disks_unused(id: NodeId) -> Finding {
     let what = format!(

@@ -556,7 +556,7 @@ fn too_few_replicas_in_sync_name_the_node_that_is_down_or_else_the_replication_f
 }
 
 #[test]
-fn damage_that_cannot_be_healed_names_both_ways_out() {
+fn damage_that_cannot_be_healed_names_the_way_out() {
     let damage = serde_json::json!({"topic": "t", "partition": 0, "from": 50, "to": 100,
         "why": "no other node has a replica"});
     let mut node = answered(2, "ready");
@@ -565,7 +565,7 @@ fn damage_that_cannot_be_healed_names_both_ways_out() {
     let message = &damaged.message;
     assert!(message.contains("offsets 50 to 99 of t/0 (and 1 more) are damaged"), "{message}");
     let lines = damaged.advice_lines();
-    let ways = ["topic delete-records t/0", "stop n2 and run walrusctl segment give-up t/0"];
+    let ways = ["walrusctl segment give-up t/0"];
     assert_eq!(lines.len(), 1 + ways.len());
     for (line, way) in lines[1..].iter().zip(ways) {
         assert!(line.starts_with("last resort (loses ") && line.contains(way), "{line}");

@@ -13,12 +13,11 @@ use tokio::time::sleep;
 use tracing::{debug, warn};
 use walrus_admin_api::{ApiError, Code, cut::PlannedCut};
 use walrus_broker::disks::only_here;
-use walrus_host::random;
-use walrus_metadata::{BeginOperation, Command, Feature, Reply, SegmentKey, Steer, Work};
+use walrus_metadata::{Feature, SegmentKey};
 use walrus_storage::store::Loss;
-use walrus_types::{PlanId, SegmentId, TopicPartition};
+use walrus_types::{SegmentId, TopicPartition};
 
-use super::{DESCRIBED_MAX, Sketch, describe, lost};
+use super::{DESCRIBED_MAX, PLAN_READ_MAX, Sketch, describe, lost};
 use crate::Operator;
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -94,23 +93,13 @@ async fn cut(
     let unavailable = |why: String| ApiError::new(Code::Unavailable, why);
     let has_sealed = keys.iter().any(|key| *key != chain.open().key);
     if has_sealed && metadata.features().allows(Feature::Cuts) {
-        let give_up = lost::find(operator, &metadata, id, |key| keys.contains(&key)).await?.give_up;
-        let segments = give_up.segments.len() as u64;
+        let found = lost::find(operator, &metadata, id, |key| keys.contains(&key), PLAN_READ_MAX);
+        let give_up = found.await?.give_up;
+        let segments = give_up.segments.len();
         if segments > 0 {
-            let begin = BeginOperation {
-                work: Work::Steer(Steer::GiveUp(give_up)),
-                plan: PlanId::of(random::any()),
-                actor: broker.identity.node.to_string(),
-                reason: "an operator has given up the disk that had the only replicas".to_owned(),
-                segments,
-                at: broker.clock.now(),
-            };
-            match broker.raft.propose(&Command::BeginOperation(begin)).await {
-                Ok(Reply::Operation(Ok(_))) => {
-                    warn!(partition = %id, segments, "the segments of a lost disk are given up");
-                }
-                other => return Err(unavailable(format!("{other:?}"))),
-            }
+            let reason = "an operator has given up the disk that had the only replicas";
+            lost::carry_out(operator, give_up, reason.to_owned()).await?;
+            warn!(partition = %id, segments, "the segments of a lost disk are given up");
         }
     }
     // Loading the partition seals its open segment. That must not wait for the first client, or a

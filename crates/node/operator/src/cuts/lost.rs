@@ -1,27 +1,27 @@
 //! Finds the sealed segments of a partition that no running node and no bucket has whole, and
 //! decides what takes the place of their lost records.
 
-use std::{sync::Arc, time::Duration};
+use std::{fmt::Display, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use walrus_admin_api::{ApiError, Code};
-use walrus_broker::replica::Remains;
-use walrus_frontend::transactions::verdicts::Purpose;
+use walrus_broker::replica::{Coordinators as _, Remains};
+use walrus_host::random;
 use walrus_metadata::{
-    Chain, Gap, GiveUp, Leader, LostSegment, Metadata, ReplicaId, SegmentKey, limits::GIVEN_UP_MAX,
+    BeginOperation, Chain, Command, Gap, GiveUp, Leader, LostSegment, Metadata, ReplicaId, Reply,
+    SegmentKey, Steer, Topic, Work, limits::GIVEN_UP_MAX,
 };
 use walrus_replication::DividedTransaction;
-use walrus_transactions::Verdict;
 use walrus_types::{
-    Offset, TopicPartition,
-    marker::{Ending, Marker, Producer},
+    NodeId, Offset, PlanId, TopicPartition,
+    marker::{Marker, Producer},
 };
 
 use super::{
     Sketch, open_at,
     questions::{self, GetRemains},
 };
-use crate::Operator;
+use crate::{Operator, bucket::unrecorded, operations::plan::partition_name};
 
 /// How long a node may take to look at the segments of a partition.
 const REMAINS_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -34,11 +34,19 @@ pub(crate) struct Lost {
     pub(crate) sketches: Vec<Sketch>,
 }
 
+impl Lost {
+    pub(super) fn nothing(id: TopicPartition, answers: &[Answer]) -> Self {
+        let asked = answers.iter().map(|answer| answer.leader).collect();
+        let give_up = GiveUp { partition: id, asked, segments: Vec::new() };
+        Self { give_up, sketches: Vec::new() }
+    }
+}
+
 /// What one running node has of the segments that it was asked about.
-struct Answer {
+pub(super) struct Answer {
     leader: Leader,
-    replica: ReplicaId,
-    remains: Vec<Remains>,
+    pub(super) replica: ReplicaId,
+    pub(super) remains: Vec<Remains>,
 }
 
 /// The start of a segment that one node has. The order of the fields decides which one is kept.
@@ -51,7 +59,8 @@ struct Remnant {
     bytes: u64,
 }
 
-/// Looks at the sealed segments for which `may_be_lost` holds.
+/// Looks at the sealed segments for which `may_be_lost` holds. `patience` is for a node that has to
+/// read a segment.
 ///
 /// # Errors
 /// A running node does not say what it has, or the transactions at a gap cannot be decided. Nothing
@@ -61,25 +70,21 @@ pub(crate) async fn find(
     metadata: &Metadata,
     id: TopicPartition,
     may_be_lost: impl Fn(SegmentKey) -> bool + Send,
+    patience: Duration,
 ) -> Result<Lost, ApiError> {
-    let gone = || ApiError::new(Code::NotFound, "the partition was deleted");
-    let topic = metadata.topic(id.topic).ok_or_else(gone)?;
-    let chain = topic.partition(id.partition).ok_or_else(gone)?;
+    let (topic, chain) = look_up(metadata, id)?;
     let only_on_nodes = chain.sealed().iter().filter(|(_, sealed)| sealed.folder == 0);
     let keys: Vec<SegmentKey> =
         only_on_nodes.map(|(key, _)| *key).filter(|key| may_be_lost(*key)).collect();
     let answers = ask_all(operator, metadata, id, &keys).await?;
-    let asked = answers.iter().map(|answer| answer.leader).collect();
-    let mut lost = Lost {
-        give_up: GiveUp { partition: id, asked, segments: Vec::new() },
-        sketches: Vec::new(),
-    };
+    let mut lost = Lost::nothing(id, &answers);
     for (index, key) in keys.into_iter().enumerate() {
         let Some(mut segment) = lost_segment(chain, key, &answers, index)? else { continue };
         let Gap { from, to, .. } = segment.gap;
         let follows_gap =
             lost.give_up.segments.last().is_some_and(|before| before.gap.to == key.base);
-        let open = open_at(operator, segment.keeper.node, (key.of(id), from), follows_gap).await;
+        let place = (key.of(id), from);
+        let open = open_at(operator, segment.keeper.node, place, follows_gap, patience).await;
         let open = open.map_err(undecided)?;
         segment.gap.markers = markers(operator, id, &open, to.since(from)).await?;
         let topic = topic.name.to_string();
@@ -92,9 +97,83 @@ pub(crate) async fn find(
     Ok(lost)
 }
 
+pub(super) fn look_up(
+    metadata: &Metadata,
+    id: TopicPartition,
+) -> Result<(&Topic, &Chain), ApiError> {
+    let gone = || ApiError::new(Code::NotFound, "the partition was deleted");
+    let topic = metadata.topic(id.topic).ok_or_else(gone)?;
+    Ok((topic, topic.partition(id.partition).ok_or_else(gone)?))
+}
+
+/// The store itself is asked, because the metadata records no tails, and forgets the upload of an
+/// object that was missing.
+///
+/// # Errors
+/// The bucket has some of the records, or does not say what it has.
+pub(crate) async fn refuse_if_in_bucket(
+    operator: &Operator,
+    metadata: &Metadata,
+    give_up: &GiveUp,
+) -> Result<(), ApiError> {
+    let (_, chain) = look_up(metadata, give_up.partition)?;
+    let name = partition_name(metadata, give_up.partition);
+    for LostSegment { key, keeper, gap, .. } in &give_up.segments {
+        let id = key.of(give_up.partition);
+        let offsets = format!("the offsets of {name} from {} on", gap.from);
+        let unreadable = |why: &dyn Display| {
+            let what = format!("the bucket may have {offsets}, and cannot be read: {why}");
+            ApiError::new(Code::Unavailable, what).hint("walrusctl bucket status")
+        };
+        let object = unrecorded::find(&operator.broker, metadata, id).await;
+        if let Some(object) = object.map_err(|why| unreadable(&why))? {
+            let what = format!("the bucket has {offsets}, in the object {}", object.name);
+            return Err(ApiError::new(Code::Refused, what).hint(
+                "use it again: walrusctl bucket verify; if that finds it damaged, move it out of \
+                 the bucket and try again",
+            ));
+        }
+        // A node takes records from tails to heal damage, or to complete an only replica.
+        let is_inside = chain.sealed().get(key).is_some_and(|sealed| gap.to < sealed.end);
+        if is_inside || chain.members(*key) == [*keeper] {
+            let tail = operator.broker.replicas.batches_in_tails(id, gap.from..gap.to).await;
+            if tail.map_err(|why| unreadable(&why))?.is_some() {
+                let what = format!("the bucket has {offsets}, and {} copies them", keeper.node);
+                let hint = "wait until walrusctl cluster health no longer names them";
+                return Err(ApiError::new(Code::Refused, what).hint(hint));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Gives records up in the name of this node.
+pub(super) async fn carry_out(
+    operator: &Operator,
+    give_up: GiveUp,
+    reason: String,
+) -> Result<(), ApiError> {
+    let broker = &operator.broker;
+    let begin = BeginOperation {
+        segments: give_up.segments.len() as u64,
+        work: Work::Steer(Steer::GiveUp(give_up)),
+        plan: PlanId::of(random::any()),
+        actor: broker.identity.node.to_string(),
+        reason,
+        at: broker.clock.now(),
+    };
+    let why = match broker.raft.propose(&Command::BeginOperation(begin)).await {
+        Ok(Reply::Operation(Ok(_))) => return Ok(()),
+        Ok(Reply::Operation(Err(refusal))) => refusal.to_string(),
+        Ok(other) => format!("unexpected reply {other:?}"),
+        Err(why) => why.to_string(),
+    };
+    Err(ApiError::new(Code::Unavailable, why))
+}
+
 /// Asks all running nodes, because a node that is not a replica may have the start of a segment
 /// from an unfinished copy.
-async fn ask_all(
+pub(super) async fn ask_all(
     operator: &Arc<Operator>,
     metadata: &Metadata,
     id: TopicPartition,
@@ -108,10 +187,7 @@ async fn ask_all(
         .collect();
     let mut answers = Vec::new();
     for ((node, known), remains) in running.iter().zip(join_all(asked).await) {
-        let remains = remains.map_err(|why| {
-            let what = format!("{node} has not said which records it has: {why}");
-            ApiError::new(Code::Unavailable, what).hint("try again in a few seconds")
-        })?;
+        let remains = remains.map_err(|why| unanswered(**node, &why))?;
         answers.push(Answer {
             leader: Leader { node: **node, broker_epoch: known.broker_epoch },
             replica: ReplicaId { node: **node, storage: known.storage },
@@ -186,26 +262,22 @@ async fn markers(
     if open.is_empty() {
         return Ok(Vec::new());
     }
-    let asked: Vec<_> = open.iter().map(|transaction| (id, *transaction)).collect();
-    let purpose = Purpose::Plan([].into());
-    let verdicts = operator.frontend.transactions.verdicts(&operator.broker, &asked, purpose).await;
-    let verdicts = verdicts.map_err(undecided)?;
-    let metadata = operator.broker.metadata();
+    let endings = Arc::clone(&operator.frontend).endings(id, open.to_vec()).await;
     let mut markers = Vec::new();
-    for transaction in open {
-        let (_, verdict) = verdicts.of(&metadata, id, transaction);
-        let ending = match verdict {
-            Verdict::Decided(ending) => ending,
-            Verdict::Unknown => Ending::Abort,
-            Verdict::Ongoing => continue,
-        };
-        let marker = Marker { ending, coordinator_epoch: transaction.coordinator_epoch };
-        markers.push((transaction.producer, marker));
+    for (transaction, ending) in open.iter().zip(endings.map_err(undecided)?) {
+        let coordinator_epoch = transaction.coordinator_epoch;
+        let marker = ending.map(|ending| Marker { ending, coordinator_epoch });
+        markers.extend(marker.map(|marker| (transaction.producer, marker)));
     }
     Ok(Gap::markers_within(offsets, markers))
 }
 
-fn undecided(why: String) -> ApiError {
+pub(super) fn unanswered(node: NodeId, why: &dyn Display) -> ApiError {
+    let what = format!("{node} has not said which records it has: {why}");
+    ApiError::new(Code::Unavailable, what).hint("try again in a few seconds")
+}
+
+pub(super) fn undecided(why: String) -> ApiError {
     let what = format!("the transactions that are open at the lost records cannot be ended: {why}");
     ApiError::new(Code::Unavailable, what).hint(
         "first fix what walrusctl cluster health says about __transaction_state and the bucket",

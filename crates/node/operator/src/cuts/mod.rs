@@ -7,21 +7,25 @@
 //! | `readers.rs` | the positions of groups and queues |
 //! | `seals.rs` | the cuts of unsafe seals |
 //! | `lost.rs` | finds the sealed segments that no running node has, to give them up |
+//! | `damaged.rs` | finds the damaged ranges that no running node has intact |
+//! | `automatic.rs` | gives up what clients cannot wait for |
 //! | `disks.rs` | the cuts of a disk that is given up |
 //!
 //! Nothing here adapts a transaction or a position. Leaders and coordinators do that when they see
 //! the cut in the chain: `docs/internals/cuts.md`.
 
+pub(crate) mod automatic;
+pub(crate) mod damaged;
 pub mod disks;
 pub(crate) mod lost;
 pub(crate) mod questions;
 pub mod readers;
 pub(crate) mod seals;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use walrus_admin_api::cut::{CutOutcome, CutReader, CutTransaction, PlannedCut};
-use walrus_broker::{GROUPS_TOPIC, INTERNAL_TOPICS, TRANSACTIONS_TOPIC, ask::ANSWER_MAX};
+use walrus_broker::{GROUPS_TOPIC, INTERNAL_TOPICS, TRANSACTIONS_TOPIC};
 use walrus_frontend::transactions::verdicts::{Purpose, Verdicts};
 use walrus_groups::Position;
 use walrus_metadata::{Feature, Metadata};
@@ -37,6 +41,10 @@ use crate::Operator;
 
 /// The most cuts of one plan whose effects are looked up, because a plan may take only seconds.
 pub(crate) const DESCRIBED_MAX: usize = 1_000;
+
+/// How long a node may take to read a segment for the plan of a gap. What it has read is in its
+/// cache for the next attempt.
+pub(crate) const PLAN_READ_MAX: Duration = Duration::from_secs(7);
 
 /// A cut that is planned, as its partition sees it.
 #[derive(Debug, Clone)]
@@ -259,8 +267,9 @@ async fn open_at(
     node: NodeId,
     (segment, offset): (SegmentId, Offset),
     follows_gap: bool,
+    patience: Duration,
 ) -> Result<Vec<DividedTransaction>, String> {
     let request = GetOpenTransactions { segment, offset, follows_gap };
-    let answer = questions::ask(operator, node, request, ANSWER_MAX).await;
+    let answer = questions::ask(operator, node, request, patience).await;
     answer.unwrap_or_else(|why| Err(why.to_string())).map_err(|why| format!("{node}: {why}"))
 }

@@ -6,12 +6,12 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use walrus_broker::{
     ask::{self, Reply, Request, Service},
-    replica::Remains,
+    replica::{Damage, Remains, Replacement},
 };
 use walrus_groups::GroupPosition;
 use walrus_host::spawn_blocking;
 use walrus_replication::DividedTransaction;
-use walrus_types::{NodeId, Offset, SegmentId};
+use walrus_types::{NodeId, Offset, SegmentId, TopicPartition};
 
 use crate::{Operator, unavailable::Unavailable};
 
@@ -27,6 +27,8 @@ enum CutQuestion {
     Remains(GetRemains),
     OpenAt(GetOpenTransactions),
     Positions(Read),
+    Damage(GetDamage),
+    Replacements(GetReplacements),
 }
 
 /// Asks a node what its disks have of these segments.
@@ -40,6 +42,14 @@ pub(super) struct GetOpenTransactions {
     pub(super) offset: Offset,
     pub(super) follows_gap: bool,
 }
+
+/// Asks a node for the damage in a partition that it could not heal. Needs `Feature::DamagedRanges`.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct GetDamage(pub(super) TopicPartition);
+
+/// Asks a node for the gaps that would replace the damage in a segment.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct GetReplacements(pub(super) SegmentId);
 
 /// Asks a node for the positions of the groups that it coordinates, in some topics.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,6 +74,24 @@ impl Request for GetOpenTransactions {
 
     fn into_message(self) -> impl Serialize {
         Message::Cut(CutQuestion::OpenAt(self))
+    }
+}
+
+impl Request for GetDamage {
+    const SERVICE: Service = Service::Vitals;
+    type Response = Vec<Damage>;
+
+    fn into_message(self) -> impl Serialize {
+        Message::Cut(CutQuestion::Damage(self))
+    }
+}
+
+impl Request for GetReplacements {
+    const SERVICE: Service = Service::Vitals;
+    type Response = Result<Vec<Replacement>, String>;
+
+    fn into_message(self) -> impl Serialize {
+        Message::Cut(CutQuestion::Replacements(self))
     }
 }
 
@@ -110,6 +138,13 @@ pub(crate) async fn answer(operator: &Operator, request: &[u8]) -> Reply {
             request.reply(&open.map_err(|why| why.to_string()))
         }
         CutQuestion::Positions(read) => read.reply(&positions(operator, &read).await),
+        CutQuestion::Damage(request) => {
+            request.reply(&operator.broker.replicas.damage_in(request.0))
+        }
+        CutQuestion::Replacements(request) => {
+            let replacements = operator.broker.replicas.replacements(request.0).await;
+            request.reply(&replacements.map_err(|why| why.to_string()))
+        }
     }
 }
 

@@ -53,7 +53,10 @@ async fn sketch(
     }
     let mut open = Err("no replica is running".to_owned());
     for node in nodes {
-        let asked = timeout_at(deadline, open_at(operator, node, (segment.key.of(id), end), false));
+        let asked = timeout_at(
+            deadline,
+            open_at(operator, node, (segment.key.of(id), end), false, ANSWER_MAX),
+        );
         open = asked.await.unwrap_or_else(|_elapsed| Err("that takes too long".to_owned()));
         if open.is_ok() {
             break;

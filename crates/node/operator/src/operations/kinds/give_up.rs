@@ -1,15 +1,17 @@
-//! Gives up the sealed segments of a partition that no running node has.
+//! Gives up the records in the sealed segments of a partition that no running node has intact.
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_admin_api::{ApiError, Code, finding::count};
 use walrus_metadata::{Feature, GiveUp, Metadata, Operation, Outcome, Steer, Work};
-use walrus_types::{PartitionIndex, SegmentId, TimestampMs, TopicPartition, planted};
+use walrus_types::{PartitionIndex, TimestampMs, TopicPartition, planted};
 
 use crate::{
     Operator,
-    bucket::unrecorded,
-    cuts::lost::{self, Lost},
+    cuts::{
+        PLAN_READ_MAX, damaged,
+        lost::{self, Lost},
+    },
     operations::{
         Look,
         kind::{Inquiry, Planner, Runner},
@@ -77,35 +79,13 @@ async fn find_lost(
     if !metadata.features().allows(Feature::Cuts) || planted::is("lost-segment-blocks") {
         return Err(not_finalised(Feature::Cuts));
     }
-    let found = lost::find(operator, metadata, id, |_any| true).await?;
-    for segment in &found.give_up.segments {
-        refuse_if_in_bucket(operator, metadata, segment.key.of(id)).await?;
+    let mut found = lost::find(operator, metadata, id, |_any| true, PLAN_READ_MAX).await?;
+    // The transactions at damaged records may have begun in a missing segment, so that comes first.
+    if found.give_up.segments.is_empty() {
+        found = damaged::find(operator, metadata, id, PLAN_READ_MAX).await?;
     }
+    lost::refuse_if_in_bucket(operator, metadata, &found.give_up).await?;
     Ok(found)
-}
-
-/// The store itself is asked, because the metadata forgets the upload of an object that was missing.
-async fn refuse_if_in_bucket(
-    operator: &Operator,
-    metadata: &Metadata,
-    id: SegmentId,
-) -> Result<(), ApiError> {
-    let name = partition_name(metadata, id.partition);
-    let offsets = format!("the offsets of {name} from {} on", id.base);
-    match unrecorded::find(&operator.broker, metadata, id).await {
-        Ok(None) => Ok(()),
-        Ok(Some(object)) => {
-            let what = format!("the bucket has {offsets}, in the object {}", object.name);
-            Err(ApiError::new(Code::Refused, what).hint(
-                "use it again: walrusctl bucket verify; if that finds it damaged, move it out of \
-                 the bucket and try again",
-            ))
-        }
-        Err(why) => {
-            let what = format!("the bucket may have {offsets}, and cannot be read: {why}");
-            Err(ApiError::new(Code::Unavailable, what).hint("walrusctl bucket status"))
-        }
-    }
 }
 
 /// `found` is what the running nodes lack.
@@ -117,7 +97,10 @@ fn plan_for(metadata: &Metadata, found: &Result<GiveUp, ApiError>) -> Judged {
     };
     let name = partition_name(metadata, give_up.partition);
     if give_up.segments.is_empty() {
-        let what = format!("every sealed segment of {name} is on a running node or was uploaded");
+        let what = format!(
+            "no sealed records of {name} are known to be missing or damaged on all running nodes \
+             and absent from the bucket"
+        );
         let error = ApiError::new(Code::NotBlocked, what)
             .hint("see what is wrong: walrusctl cluster health")
             .last_resort(
@@ -127,17 +110,6 @@ fn plan_for(metadata: &Metadata, found: &Result<GiveUp, ApiError>) -> Judged {
             .last_resort(
                 format!("if the open segment is lost: walrusctl segment unsafe-seal {name}"),
                 "the last records, which only lost replicas have",
-            )
-            .last_resort(
-                format!(
-                    "if one is damaged and cannot be healed: walrusctl topic delete-records {name} \
-                     --before the end of that segment"
-                ),
-                "that segment and all earlier records",
-            )
-            .last_resort(
-                "or stop its node and repeat this command (docs/disks.md)",
-                "all sealed segments of the partition that only that node has",
             );
         return rejected(error);
     }
@@ -159,8 +131,8 @@ fn plan_for(metadata: &Metadata, found: &Result<GiveUp, ApiError>) -> Judged {
     }
     absent.retain(|node| give_up.asked.iter().all(|asked| asked.node != *node));
     if let Some(more) = give_up.segments.len().checked_sub(NAMED_MAX).filter(|more| *more > 0) {
-        let segments = count(more, "more segment");
-        judged.effects.push(format!("offsets of {segments} are given up; -o json lists all"));
+        let ranges = count(more, "more range");
+        judged.effects.push(format!("offsets in {ranges} are given up; -o json lists all"));
     }
     judged.effects.push("consumers skip these offsets, and all other records stay".to_owned());
     judged.warnings.push(format!("the records at {} are lost for good", count(offsets, "offset")));
@@ -169,7 +141,8 @@ fn plan_for(metadata: &Metadata, found: &Result<GiveUp, ApiError>) -> Judged {
             .warnings
             .push(format!("{node} is down; if it returns first, its records are not lost"));
     }
-    judged.segments = whole(give_up.segments.len());
+    let keys: BTreeSet<_> = give_up.segments.iter().map(|lost| lost.key).collect();
+    judged.segments = whole(keys.len());
     judged.work = Some(Work::Steer(Steer::GiveUp(give_up.clone())));
     judged
 }
