@@ -21,7 +21,11 @@ use super::{
 
 const REPLACE: &str = "replace this node as after a lost disk: docs/runbooks.md";
 const SCRUB: &str = "start the node with walrusd --scrub: it repairs this from another replica";
-const NO_REPLICA: &str = "no other node has a replica: restore the file from a backup";
+const NO_REPLICA: &str = "no other node has a replica: restore the file from a backup, or start the \
+                          node with walrusd --scrub, which heals what the bucket has";
+const COPIES: &str = "start the node: it copies them from another replica";
+const SHORT_ONLY_REPLICA: &str = "no other node has a replica: if you have a copy of the file, put \
+                                  it back before you start the node";
 
 #[derive(Debug, Serialize)]
 #[serde(tag = "kind", rename = "StorageReport")]
@@ -88,8 +92,13 @@ impl Finding {
         let mut last_resorts = Vec::new();
         if next == NO_REPLICA {
             last_resorts.push(LastResort::new(
-                "skip these offsets with walrusctl group reset",
-                "these records for that group",
+                "if the damage stays: walrusctl segment give-up, while the node runs",
+                "these records",
+            ));
+        } else if next == SHORT_ONLY_REPLICA {
+            last_resorts.push(LastResort::new(
+                "start the node: it continues behind these offsets",
+                "those of these records that the bucket lacks",
             ));
         }
         Self { damage, what, next, last_resorts }
@@ -171,6 +180,8 @@ impl Report {
             let own =
                 chain.sealed().iter().filter(|(_, sealed)| self.has(sealed) && sealed.bytes > 0);
             ids.extend(own.map(|(key, _)| key.of(partition)));
+            let open = chain.open().key.of(partition);
+            ids.extend(store.reached(open).map(|_| open));
         }
         let mut progress = Progress::new();
         let mut read = 0;
@@ -196,6 +207,20 @@ impl Report {
                 ));
             };
             let (segment, mut problems) = self.examine(store, *id, &name, sealed, &mut step);
+            let is_open = metadata
+                .partition(id.partition)
+                .is_some_and(|chain| chain.open().key == (*id).into());
+            if let Some(end) = segment.as_ref().map(|segment| segment.end)
+                && let Some(reached) =
+                    store.reached(*id).filter(|reached| is_open && end < reached.end)
+            {
+                // That says more than "the batches from this offset on are damaged".
+                problems.retain(|what| *what != damaged(end..end));
+                let last = reached.end.plus(-1);
+                let what =
+                    format!("{name}: offsets {end} to {last} of this open segment are missing");
+                self.damage(what, if has_others { COPIES } else { SHORT_ONLY_REPLICA });
+            }
             if !self.verified {
                 let recovered =
                     logs.iter().flat_map(|log| &log.damage).filter(|damage| damage.segment == *id);
@@ -238,11 +263,7 @@ impl Report {
                 let what = format!("{name}: offsets {end} to {} are missing", sealed.end.plus(-1));
                 // A follower that was behind at the seal looks the same.
                 let damage = sealed.replicas.len() == 1;
-                let next = if damage {
-                    NO_REPLICA
-                } else {
-                    "start the node: it copies them from another replica"
-                };
+                let next = if damage { NO_REPLICA } else { COPIES };
                 self.findings.push(Finding::new(damage, what, next));
             }
             if let Some(mut check) = segment.check()?.filter(|_| self.verified) {
