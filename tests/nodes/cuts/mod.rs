@@ -1,9 +1,12 @@
 //! Records, transactions and positions survive every way in which a log is cut.
 
 mod copies;
+mod damaged_ranges;
 mod damaged_replicas;
 mod gaps;
+mod harm;
 mod seals;
+mod shortened;
 
 use std::path::Path;
 
