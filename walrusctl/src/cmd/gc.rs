@@ -84,8 +84,10 @@ async fn resume_each(client: &Client, nodes: &[NodeId]) -> Result<(), Failure> {
     for &node in nodes {
         let Some((_, at)) = addresses.iter().find(|(known, _)| *known == node) else {
             let why = "its admin address cannot be reached from here";
-            return Err(Failure::new(Exit::Unreachable, format_args!("{node}"), why)
-                .next(format!("walrusctl --endpoint ADMIN_ADDRESS_OF_{node} gc resume")));
+            return Err(Failure::new(Exit::Unreachable, format_args!("{node}"), why).last_resort(
+                format!("walrusctl --endpoint ADMIN_ADDRESS_OF_{node} gc resume"),
+                LastResort::resume_retention().loses,
+            ));
         };
         let _resumed: Resumed = client.send_at(at, "/v1/gc/resume", &ResumeRequest {}).await?;
     }
