@@ -29,7 +29,7 @@ pub fn start(operator: &Arc<Operator>) {
     tasks.spawn("tests of nodes", crate::probes::run(Arc::clone(operator)));
     tasks.spawn("samples of the bucket", crate::bucket::sample::run(Arc::clone(&operator.broker)));
     tasks.spawn("segments of lost disks", crate::cuts::disks::run(Arc::clone(operator)));
-    tasks.spawn("lost records", crate::cuts::automatic::run(Arc::clone(operator)));
+    tasks.spawn("lost records", crate::lost_records::run(Arc::clone(operator)));
     tasks.spawn("links", walrus_links::run(Arc::clone(&operator.links)));
     tasks.spawn("events", events::run(Arc::clone(operator)));
 }

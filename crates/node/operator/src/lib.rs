@@ -14,6 +14,7 @@
 //!  notes ───────── what operators add to the journal
 //!  operations ──── plans, drains and rollovers
 //!  cuts ────────── what a cut of a log affects; gives up lost segments
+//!  lost_records ── gives up what clients cannot wait for
 //!  quarantine ──── lists, reads and discards what nodes have set aside
 //!  definition ──── settings, and all else that operators have configured
 //!  edits ───────── changes of that, with plans that know the data
@@ -46,6 +47,7 @@ pub mod inquiries;
 pub mod lag;
 mod limits;
 pub mod links;
+mod lost_records;
 pub mod metrics;
 pub mod metrics_source;
 pub mod node_stats;

@@ -3,16 +3,16 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use walrus_backup::{
-    footer::{self, Damage},
+    footer::Damage,
     names::{Area, ObjectName, last_part},
-    tail::Piece,
 };
 use walrus_bucket::{Bucket, Listed, Part};
 use walrus_host::spawn_blocking;
 use walrus_metadata::{Metadata, SnapshotError};
 use walrus_types::{ClusterId, TopicId};
 
-use crate::bucket::{BucketFailure, read_end};
+use crate::bucket::BucketFailure;
+pub use crate::bucket::pieces;
 
 /// The snapshots of a folder, oldest first.
 ///
@@ -70,18 +70,4 @@ pub async fn purged(
         topics.extend(all.iter().filter_map(|object| TopicId::parse(last_part(&object.name))));
     }
     Ok(topics)
-}
-
-/// The pieces of a tail.
-///
-/// # Errors
-/// The store has failed, or the tail is damaged.
-pub async fn pieces(bucket: &Bucket, tail: &Listed) -> Result<Vec<Piece>, BucketFailure> {
-    let end = read_end(bucket, &tail.name, tail.bytes).await?;
-    let pieces: Vec<Piece> = footer::decode(&end).map_err(BucketFailure::of(&tail.name))?;
-    let fits = |piece: &Piece| piece.position.saturating_add(piece.bytes) <= tail.bytes;
-    let all_fit = pieces.iter().all(fits);
-    all_fit
-        .then_some(pieces)
-        .ok_or_else(|| BucketFailure::of(&tail.name)(Damage("it is too short")))
 }

@@ -1,13 +1,15 @@
 //! This broker's access to the cluster's bucket, and reads of the segments in it.
 //!
 //! `read.rs` reads through the cache of `cache.rs`. `claims.rs` checks that the cluster may still
-//! write. `unreadable.rs` keeps what is missing. What writes is in `backup/`.
+//! write. `unreadable.rs` keeps what is missing, and `tails.rs` finds the batches of open segments.
+//! What writes is in `backup/`.
 
 mod cache;
 pub mod claims;
 mod error;
 mod manifests;
 mod read;
+mod tails;
 mod unreadable;
 
 use std::{
@@ -26,11 +28,12 @@ use walrus_host::process;
 use walrus_metadata::{Archived, Metadata};
 use walrus_types::{Offset, SegmentId, TopicPartition};
 
-use self::cache::Cache;
+use self::{cache::Cache, tails::Tails};
 pub use self::{
     error::BucketFailure,
     manifests::{entry_at, read_manifest},
     read::{Reader, footer, read_end},
+    tails::pieces,
     unreadable::Unreadable,
 };
 
@@ -68,6 +71,7 @@ pub struct ClusterBucket {
     opened: Mutex<Option<(String, Bucket)>>,
     unreadable: Mutex<BTreeMap<(TopicPartition, ObjectName), Unreadable>>,
     pub reader: Reader,
+    pub(crate) tails: Tails,
     manifests: Cache<ObjectName, Arc<[Archived]>>,
     view: Mutex<BucketView>,
     /// Why each kind of write has failed, until it succeeds again.
@@ -89,6 +93,7 @@ impl ClusterBucket {
             opened: Mutex::default(),
             reader: Reader::new(cache, config.bucket.cache_bytes),
             manifests: Cache::new(manifests::CACHED_MAX * cache::BYTES_MIN),
+            tails: Tails::default(),
             unreadable: Mutex::default(),
             view: Mutex::default(),
             problems: Mutex::default(),

@@ -29,6 +29,7 @@ mod answer;
 mod append;
 pub(crate) mod asking;
 mod consumers;
+mod coordinators;
 mod copy;
 mod damage;
 mod end;
@@ -59,6 +60,7 @@ use std::{
 };
 
 pub use consumers::Follower;
+pub use coordinators::Coordinators;
 pub use copy::{Pace, PeerSources, Sources};
 pub use damage::{Damage, Replacement};
 pub use gap::Remains;
@@ -68,7 +70,6 @@ pub use revision::Piece;
 pub use scrub::{HealedState, Scrubbed, StateOrigin};
 pub use table::{feed, read_state};
 use tokio::sync::{Mutex as AsyncMutex, watch};
-pub use walk::Coordinators;
 use walrus_metadata::{Chain, Metadata};
 use walrus_replication::{Fences, ProducerTable, ReplicaId, ReplicaSegment, Writer};
 use walrus_storage::{
@@ -77,7 +78,7 @@ use walrus_storage::{
 };
 use walrus_types::{BrokerEpoch, Epoch, Offset, SegmentId, TopicPartition};
 
-use self::{jobs::Jobs, open::Slot, repair::RepairCopies, segment::Replica, tails::Tails};
+use self::{jobs::Jobs, open::Slot, repair::RepairCopies, segment::Replica};
 use crate::{bucket::ClusterBucket, counters::Metrics, peer::PeerError};
 
 /// How long a request waits for the metadata that it needs.
@@ -120,7 +121,6 @@ pub struct Replicas {
     slots: RwLock<BTreeMap<SegmentId, Arc<Slot>>>,
     own: OnceLock<Arc<dyn OwnLeadership>>,
     bucket: OnceLock<Arc<ClusterBucket>>,
-    tails: Tails,
     coordinators: OnceLock<Weak<dyn Coordinators>>,
     /// Sealed segments that may lack records which they had while they were open; a few for each
     /// partition at most.
@@ -167,7 +167,6 @@ impl Replicas {
             slots: RwLock::default(),
             own: OnceLock::new(),
             bucket: OnceLock::new(),
-            tails: Tails::default(),
             coordinators: OnceLock::new(),
             shortened: Mutex::default(),
             unhealed: Mutex::default(),

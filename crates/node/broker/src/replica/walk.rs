@@ -10,11 +10,10 @@ use std::{
     sync::Arc,
 };
 
-use futures::future::BoxFuture;
 use walrus_metadata::Gap;
 use walrus_replication::{DividedTransaction, ProducerTable, Transactions};
 use walrus_storage::segment::{CHUNK_BYTES_MAX, DamagedPart, ReadError, Segment};
-use walrus_types::{Offset, ProducerId, TopicPartition, batch, marker::Ending};
+use walrus_types::{Offset, ProducerId, batch, marker::Ending};
 
 use super::{
     Replicas,
@@ -29,17 +28,6 @@ use crate::peer::PeerError;
 const MARKER_BYTES: u64 = 78;
 /// The timestamp delta that Kafka's compaction gives a marker makes it longer by this much at most.
 const MIRRORED_MARKER_EXTRA_BYTES: u64 = 9;
-
-/// The transaction coordinators of the cluster.
-pub trait Coordinators: Send + Sync {
-    /// The marker that each of these transactions gets if its own one is lost; `None` for one that is
-    /// still ongoing. Fails if a coordinator does not respond.
-    fn endings(
-        self: Arc<Self>,
-        id: TopicPartition,
-        open: Vec<DividedTransaction>,
-    ) -> BoxFuture<'static, Result<Vec<Option<Ending>>, String>>;
-}
 
 /// A walk through one segment.
 pub(super) struct Walk<'a> {

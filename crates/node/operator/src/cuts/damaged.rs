@@ -5,9 +5,7 @@ use std::{collections::BTreeSet, ops::Range, sync::Arc, time::Duration};
 use futures::future::join_all;
 use walrus_admin_api::{ApiError, Code};
 use walrus_broker::replica::{Damage, Remains, Replacement};
-use walrus_metadata::{
-    Chain, Feature, LostSegment, Metadata, ReplicaId, SegmentKey, limits::GIVEN_UP_MAX,
-};
+use walrus_metadata::{Chain, LostSegment, Metadata, ReplicaId, SegmentKey, limits::GIVEN_UP_MAX};
 use walrus_types::{Offset, TopicPartition, planted};
 
 use super::{
@@ -15,7 +13,7 @@ use super::{
     lost::{self, Answer, Lost},
     questions::{self, GetDamage, GetReplacements},
 };
-use crate::{Operator, operations::plan::not_finalised};
+use crate::Operator;
 
 /// How long a node may take to list the damage that it knows.
 const DAMAGE_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -30,7 +28,7 @@ struct Member {
 }
 
 /// Looks at the damage that the scrubbers have found. `patience` is for a node that has to read a
-/// segment.
+/// segment. Needs `Feature::DamagedRanges`.
 ///
 /// # Errors
 /// A running node does not say what it has, or the transactions at the damage cannot be decided.
@@ -41,15 +39,6 @@ pub(crate) async fn find(
     patience: Duration,
 ) -> Result<Lost, ApiError> {
     let (topic, chain) = lost::look_up(metadata, id)?;
-    if !metadata.features().allows(Feature::DamagedRanges) {
-        let is_damaged_here = !operator.broker.replicas.damage_in(id).is_empty();
-        let nothing = Lost::nothing(id, &[]);
-        return if is_damaged_here {
-            Err(not_finalised(Feature::DamagedRanges))
-        } else {
-            Ok(nothing)
-        };
-    }
     let reported = ask_for_damage(operator, metadata, id).await?;
     let keys: BTreeSet<SegmentKey> = reported.iter().map(|(_, damage)| damage.key).collect();
     let is_only_on_nodes =

@@ -21,7 +21,7 @@ use super::{
     Sketch, open_at,
     questions::{self, GetRemains},
 };
-use crate::{Operator, bucket::unrecorded, operations::plan::partition_name};
+use crate::Operator;
 
 /// How long a node may take to look at the segments of a partition.
 const REMAINS_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -97,7 +97,7 @@ pub(crate) async fn find(
     Ok(lost)
 }
 
-pub(super) fn look_up(
+pub(crate) fn look_up(
     metadata: &Metadata,
     id: TopicPartition,
 ) -> Result<(&Topic, &Chain), ApiError> {
@@ -106,49 +106,8 @@ pub(super) fn look_up(
     Ok((topic, topic.partition(id.partition).ok_or_else(gone)?))
 }
 
-/// The store itself is asked, because the metadata records no tails, and forgets the upload of an
-/// object that was missing.
-///
-/// # Errors
-/// The bucket has some of the records, or does not say what it has.
-pub(crate) async fn refuse_if_in_bucket(
-    operator: &Operator,
-    metadata: &Metadata,
-    give_up: &GiveUp,
-) -> Result<(), ApiError> {
-    let (_, chain) = look_up(metadata, give_up.partition)?;
-    let name = partition_name(metadata, give_up.partition);
-    for LostSegment { key, keeper, gap, .. } in &give_up.segments {
-        let id = key.of(give_up.partition);
-        let offsets = format!("the offsets of {name} from {} on", gap.from);
-        let unreadable = |why: &dyn Display| {
-            let what = format!("the bucket may have {offsets}, and cannot be read: {why}");
-            ApiError::new(Code::Unavailable, what).hint("walrusctl bucket status")
-        };
-        let object = unrecorded::find(&operator.broker, metadata, id).await;
-        if let Some(object) = object.map_err(|why| unreadable(&why))? {
-            let what = format!("the bucket has {offsets}, in the object {}", object.name);
-            return Err(ApiError::new(Code::Refused, what).hint(
-                "use it again: walrusctl bucket verify; if that finds it damaged, move it out of \
-                 the bucket and try again",
-            ));
-        }
-        // A node takes records from tails to heal damage, or to complete an only replica.
-        let is_inside = chain.sealed().get(key).is_some_and(|sealed| gap.to < sealed.end);
-        if is_inside || chain.members(*key) == [*keeper] {
-            let tail = operator.broker.replicas.batches_in_tails(id, gap.from..gap.to).await;
-            if tail.map_err(|why| unreadable(&why))?.is_some() {
-                let what = format!("the bucket has {offsets}, and {} copies them", keeper.node);
-                let hint = "wait until walrusctl cluster health no longer names them";
-                return Err(ApiError::new(Code::Refused, what).hint(hint));
-            }
-        }
-    }
-    Ok(())
-}
-
 /// Gives records up in the name of this node.
-pub(super) async fn carry_out(
+pub(crate) async fn carry_out(
     operator: &Operator,
     give_up: GiveUp,
     reason: String,

@@ -8,13 +8,11 @@
 //! | `seals.rs` | the cuts of unsafe seals |
 //! | `lost.rs` | finds the sealed segments that no running node has, to give them up |
 //! | `damaged.rs` | finds the damaged ranges that no running node has intact |
-//! | `automatic.rs` | gives up what clients cannot wait for |
 //! | `disks.rs` | the cuts of a disk that is given up |
 //!
 //! Nothing here adapts a transaction or a position. Leaders and coordinators do that when they see
 //! the cut in the chain: `docs/internals/cuts.md`.
 
-pub(crate) mod automatic;
 pub(crate) mod damaged;
 pub mod disks;
 pub(crate) mod lost;

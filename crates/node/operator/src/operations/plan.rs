@@ -70,7 +70,7 @@ impl Judged {
 }
 
 /// The reason against a change that needs a newer feature level.
-pub(crate) fn not_finalised(feature: Feature) -> ApiError {
+pub(super) fn not_finalised(feature: Feature) -> ApiError {
     let what = format!("this needs feature level {}", feature.since());
     ApiError::new(Code::OlderNodes, what)
         .hint("finish the upgrade first: walrusctl cluster features")
@@ -157,7 +157,7 @@ fn topic_of<'a>(metadata: &'a Metadata, name: &str) -> Result<&'a Topic, ApiErro
 }
 
 /// A partition as `TOPIC/PARTITION`, or by its id if the topic is deleted.
-pub(crate) fn partition_name(metadata: &Metadata, of: TopicPartition) -> String {
+pub(super) fn partition_name(metadata: &Metadata, of: TopicPartition) -> String {
     match metadata.topic(of.topic) {
         Some(topic) => format!("{}/{}", topic.name, of.partition),
         None => of.to_string(),

@@ -8,6 +8,7 @@ use walrus_types::{PartitionIndex, TimestampMs, TopicPartition, planted};
 
 use crate::{
     Operator,
+    bucket::unrecorded,
     cuts::{
         PLAN_READ_MAX, damaged,
         lost::{self, Lost},
@@ -82,9 +83,13 @@ async fn find_lost(
     let mut found = lost::find(operator, metadata, id, |_any| true, PLAN_READ_MAX).await?;
     // The transactions at damaged records may have begun in a missing segment, so that comes first.
     if found.give_up.segments.is_empty() {
-        found = damaged::find(operator, metadata, id, PLAN_READ_MAX).await?;
+        if metadata.features().allows(Feature::DamagedRanges) {
+            found = damaged::find(operator, metadata, id, PLAN_READ_MAX).await?;
+        } else if !operator.broker.replicas.damage_in(id).is_empty() {
+            return Err(not_finalised(Feature::DamagedRanges));
+        }
     }
-    lost::refuse_if_in_bucket(operator, metadata, &found.give_up).await?;
+    unrecorded::refuse_if_in_bucket(&operator.broker, metadata, &found.give_up).await?;
     Ok(found)
 }
 

@@ -21,11 +21,14 @@ use walrus_admin_api::{ApiError, event::Severity, finding::Finding, topic::liste
 use walrus_broker::{Broker, INTERNAL_TOPICS, node_events, partition::Attempt};
 use walrus_diagnosis::health::reported;
 use walrus_host::spawn_blocking;
-use walrus_metadata::{Feature, GiveUp, Metadata, SegmentKey, Steer, Work};
+use walrus_metadata::{Feature, GiveUp, SegmentKey, Steer, Work};
 use walrus_types::{TopicPartition, planted};
 
-use super::{damaged, lost};
-use crate::{Operator, operations::plan::partition_name};
+use crate::{
+    Operator,
+    bucket::unrecorded,
+    cuts::{damaged, lost},
+};
 
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 /// The longest pause after a failure; it doubles up to this.
@@ -132,7 +135,8 @@ async fn faults(broker: &Broker) -> Vec<(TopicPartition, Fault)> {
     for id in broker.replicas.damaged_partitions() {
         let topic = metadata.topic(id.topic);
         let is_internal = topic.is_some_and(|topic| INTERNAL_TOPICS.contains(&&*topic.name));
-        if is_internal && !planted::is("damaged-commit-closes-groups") {
+        let is_allowed = metadata.features().allows(Feature::DamagedRanges);
+        if is_internal && is_allowed && !planted::is("damaged-commit-closes-groups") {
             faults.push((id, Fault::Damaged));
         }
     }
@@ -161,9 +165,11 @@ async fn cut(operator: &Arc<Operator>, id: TopicPartition, fault: &Fault) -> Res
     if give_up.segments.is_empty() {
         return Ok(());
     }
-    lost::refuse_if_in_bucket(operator, &metadata, &give_up).await?;
+    unrecorded::refuse_if_in_bucket(broker, &metadata, &give_up).await?;
     let node = broker.identity.node;
-    let what = format!("{} were {were} on the disk of {node}", offsets(&metadata, &give_up));
+    let (topic, _) = lost::look_up(&metadata, id)?;
+    let place = format!("offsets {} of {}/{}", ranges(&give_up), topic.name, id.partition);
+    let what = format!("{place} were {were} on the disk of {node}");
     lost::carry_out(operator, give_up, format!("{LOST}{what}")).await?;
     broker.note_success(id, Attempt::GiveUp);
     let message = format!(
@@ -175,8 +181,7 @@ async fn cut(operator: &Arc<Operator>, id: TopicPartition, fault: &Fault) -> Res
     Ok(())
 }
 
-fn offsets(metadata: &Metadata, give_up: &GiveUp) -> String {
-    let ranges = give_up.segments.iter().map(|lost| &lost.gap);
-    let ranges = listed(ranges.map(|gap| format!("{} to {}", gap.from, gap.to.plus(-1))), "");
-    format!("offsets {ranges} of {}", partition_name(metadata, give_up.partition))
+fn ranges(give_up: &GiveUp) -> String {
+    let gaps = give_up.segments.iter().map(|lost| &lost.gap);
+    listed(gaps.map(|gap| format!("{} to {}", gap.from, gap.to.plus(-1))), "")
 }
