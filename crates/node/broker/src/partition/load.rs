@@ -132,10 +132,10 @@ async fn restarted(
         Some(Loss::GivenUp) => return given_up(broker, id, chain).await,
         None => {}
     }
-    let store = broker.store.clone();
+    let owner = Arc::clone(broker);
     let sealed = Arc::clone(chain);
     // In the background: readers take the end of a sealed segment from the metadata.
-    spawn_blocking(move || seal_on_disk(&store, &sealed, id));
+    spawn_blocking(move || seal_on_disk(&owner, &sealed, id));
     let before = broker.replicas.fetch_producers(id, chain.open().key.base).await;
     let producers = before.map_err(|why| {
         let why = format!("the producer state of the sealed segments is not available: {why}");
@@ -299,7 +299,7 @@ fn recover(
 
 /// After a crash, segments may be sealed in the metadata but not on disk: seals the newest ones, up
 /// to the first that is sealed.
-fn seal_on_disk(store: &Stores, chain: &walrus_metadata::Chain, id: TopicPartition) {
+fn seal_on_disk(broker: &Broker, chain: &walrus_metadata::Chain, id: TopicPartition) {
     let segments: Vec<_> = chain.chain().collect();
     for segment in segments.iter().rev() {
         let is_here =
@@ -308,10 +308,16 @@ fn seal_on_disk(store: &Stores, chain: &walrus_metadata::Chain, id: TopicPartiti
             continue;
         }
         let Some(end) = segment.end() else { continue };
-        let stored = store.segment(segment_id(id, *segment));
+        let stored = broker.store.segment(segment_id(id, *segment));
         let sealed = match stored.is_sealed() {
             Ok(true) => return,
-            Ok(false) => stored.seal(end).map_err(|why| why.to_string()),
+            Ok(false) => match broker.replicas.save_tail(stored.id()) {
+                Ok(()) => stored.seal(end).map_err(|why| why.to_string()),
+                Err(why) => {
+                    broker.replicas.finish_soon(stored.id());
+                    Err(why.to_string())
+                }
+            },
             Err(why) => Err(why.to_string()),
         };
         if let Err(why) = sealed {
