@@ -7,7 +7,7 @@ use std::{
 };
 
 use tokio::sync::Mutex as AsyncMutex;
-use walrus_admin_api::{cluster::ClusterStatus, health::Severity};
+use walrus_admin_api::{cluster::ClusterStatus, finding::FindingCode, health::Severity};
 use walrus_admin_client::Client;
 use walrus_kafka_client::Client as Kafka;
 use walrus_login::Secret;
@@ -206,6 +206,12 @@ impl Cluster {
         let (keys, messages) = found.into_iter().unzip();
         *self.ignored.lock().unwrap_or_else(PoisonError::into_inner) = keys;
         Ok(messages)
+    }
+
+    /// Ignores from now on that this node has records in its quarantine.
+    pub fn ignore_quarantine_of(&self, node: NodeId) {
+        let key = (FindingCode::RecordsQuarantined.name().to_owned(), node.to_string());
+        self.ignored.lock().unwrap_or_else(PoisonError::into_inner).insert(key);
     }
 
     /// All health findings: code and subject, and the message.

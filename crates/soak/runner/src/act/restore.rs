@@ -136,6 +136,8 @@ pub(super) async fn from_survivor(act: &mut Act<'_>, chosen: &[Arc<Member>]) -> 
     }
     let times = Times { safe_until_ms, lost_at_ms, planned_at_ms: run.log.now() };
     record(&*place.lock().await, &kept, times)?;
+    // The survivor keeps there what the plan has left out.
+    run.cluster.ignore_quarantine_of(chosen.id);
     for node in [survivor].into_iter().chain(others) {
         node.spawn()?;
         node.ready().await?;
