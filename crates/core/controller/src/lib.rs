@@ -5,6 +5,7 @@
 //! | [`liveness`] | Which nodes are alive, which are fenced, and how long is a leader's lease valid? |
 //! | [`placement`] | Which nodes store the next segment, and which of them is the leader? |
 //! | [`seal`] | Where does the open segment of a fenced leader end? |
+//! | [`history`] | Has the disk of a node gone back in time, and with whom can it catch up? |
 //! | [`repair`] | Which copies of sealed segments are missing, and which node makes them? |
 //! | [`retention`] | Which segments are deleted, and is the node's clock right? |
 //! | [`consumer_lag`] | How far is a group behind, and when are its unread records deleted? |
@@ -16,6 +17,7 @@
 #![warn(clippy::wildcard_enum_match_arm, clippy::float_arithmetic)]
 
 pub mod consumer_lag;
+pub mod history;
 pub mod liveness;
 pub mod placement;
 pub mod repair;
