@@ -188,7 +188,7 @@ fn node(dir: &Path, topics: usize, segments: i32) {
     }
     let identity =
         Identity { storage: next.replicas[0].storage, cluster: metadata.cluster().unwrap() };
-    let written = walrus_raft::recover(disk, dir, identity, &metadata);
+    let written = walrus_raft::recover(disk, dir, identity, &metadata, 0);
     tokio::runtime::Runtime::new().unwrap().block_on(written).unwrap();
 }
 

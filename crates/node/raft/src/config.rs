@@ -1,8 +1,10 @@
 //! Configuration of the metadata log.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use walrus_storage::wal::WalConfig;
+
+use crate::gate::Gate;
 
 #[derive(Debug, Clone)]
 pub struct RaftConfig {
@@ -18,6 +20,8 @@ pub struct RaftConfig {
     pub start_timeout: Duration,
     /// The shortest one. The leader sends three heartbeats in this time.
     pub election_timeout_ms: u64,
+    /// Decides whether this member may take part in elections and commits.
+    pub gate: Arc<Gate>,
 }
 
 impl RaftConfig {
@@ -42,6 +46,7 @@ impl Default for RaftConfig {
             propose_timeout: Duration::from_secs(10),
             start_timeout: Duration::from_secs(30),
             election_timeout_ms: 300,
+            gate: Arc::default(),
         }
     }
 }

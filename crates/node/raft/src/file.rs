@@ -46,6 +46,24 @@ pub enum FileError {
     Damaged { path: PathBuf, what: String },
 }
 
+impl FileError {
+    /// Whether the contents of the file are lost. The data directory has the feature level, which
+    /// keeps older programs out, so another version of a format is damage too.
+    pub fn is_damage(&self) -> bool {
+        match self {
+            Self::Io { source, .. } => is_damage(source),
+            Self::Kind { .. } | Self::Version { .. } | Self::Damaged { .. } => true,
+        }
+    }
+}
+
+/// Whether an error of a read means that the bytes are lost, as with an unreadable sector.
+pub(crate) fn is_damage(error: &io::Error) -> bool {
+    const EIO: i32 = 5;
+    error.raw_os_error() == Some(EIO)
+        || matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof)
+}
+
 impl From<FileError> for io::Error {
     fn from(error: FileError) -> Self {
         match error {

@@ -62,10 +62,12 @@ pub(crate) fn check_or_create(
         }
         Some(_) => Ok(()),
         None if log_is_there => Err(IdentityError::Unnamed),
-        None => {
-            let body = postcard::to_stdvec(&ours).expect("two ids are plain data");
-            let written = file::replace(disk, dir, NAME, KIND, &[&body]);
-            written.map_err(|source| FileError::Io { path: dir.join(NAME), source }.into())
-        }
+        None => Ok(write(disk, dir, ours)?),
     }
+}
+
+pub(crate) fn write(disk: &Arc<dyn Disk>, dir: &Path, ours: Identity) -> Result<(), FileError> {
+    let body = postcard::to_stdvec(&ours).expect("two ids are plain data");
+    let written = file::replace(disk, dir, NAME, KIND, &[&body]);
+    written.map_err(|source| FileError::Io { path: dir.join(NAME), source })
 }

@@ -12,9 +12,11 @@
 //!
 //! Where to read next: `node.rs` has the API, `log/mod.rs` says what is durable when.
 
+mod aside;
 mod author;
 mod config;
 mod file;
+mod gate;
 mod identity;
 mod log;
 mod machine;
@@ -30,6 +32,7 @@ mod read;
 mod recover;
 mod restart_guard;
 mod snapshots;
+mod standing;
 mod status;
 mod stored;
 #[cfg(test)]
@@ -39,9 +42,11 @@ mod trim;
 mod types;
 mod watch;
 
+pub use aside::{kept_aside, set_aside};
 pub use author::{current as author, on_behalf_of};
 pub use config::RaftConfig;
 pub use file::FileError;
+pub use gate::{Gate, Progress};
 pub use identity::{Identity, IdentityError};
 pub use log::{LogInconsistency, LogOpenError};
 pub use membership::{MembershipError, QuorumMember};
@@ -51,7 +56,8 @@ pub use quorum::Quorum;
 pub use read::NotCurrent;
 pub use recover::recover;
 pub use restart_guard::vote_lease_ms;
-pub use stored::Stored;
+pub use standing::Standing;
+pub use stored::{Gaps, Stored};
 pub use transport::{CallError, Destination, Lane, NoPeers, Transport};
 pub use types::{QuorumReplica, QuorumStatus, RaftId, RaftPeer};
 pub use watch::LeaderAndTerm;

@@ -15,6 +15,7 @@ use tokio::sync::watch;
 use walrus_metadata::{Feature, Metadata};
 
 use crate::{
+    gate::Gate,
     log::LogStore,
     message::{self, Request, Response, SnapshotPiece, SnapshotRequest},
     transport::{CallError, Destination, Lane, Transport},
@@ -41,6 +42,7 @@ pub(crate) struct Network {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) views: watch::Receiver<Arc<Metadata>>,
     pub(crate) log: LogStore,
+    pub(crate) gate: Arc<Gate>,
 }
 
 /// The connection to one member.
@@ -50,6 +52,7 @@ pub(crate) struct Connection {
     transport: Arc<dyn Transport>,
     views: watch::Receiver<Arc<Metadata>>,
     log: LogStore,
+    gate: Arc<Gate>,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
@@ -58,7 +61,8 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     async fn new_client(&mut self, to: RaftId, peer: &RaftPeer) -> Connection {
         let to = Destination { member: to, peer: peer.clone() };
         let transport = Arc::clone(&self.transport);
-        Connection { to, transport, views: self.views.clone(), log: self.log.clone() }
+        let gate = Arc::clone(&self.gate);
+        Connection { to, transport, views: self.views.clone(), log: self.log.clone(), gate }
     }
 }
 
@@ -77,6 +81,10 @@ impl Connection {
         lane: Lane,
         limit: Duration,
     ) -> Result<Response, RPCError<TypeConfig>> {
+        if !self.gate.may_send(request, self.to.member).await {
+            let why = CallError::NotSent("the disk of this node is not proven".into());
+            return Err(Unreachable::new(&why).into());
+        }
         let bytes = message::encode(request);
         let limit = limit + EACH_BYTE * u32::try_from(bytes.len()).unwrap_or(u32::MAX);
         match self.transport.call(self.to.clone(), lane, bytes, limit).await {

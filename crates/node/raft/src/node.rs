@@ -14,11 +14,16 @@ use parking_lot::Mutex;
 use tokio::{sync::watch, task::JoinHandle};
 use walrus_host::spawn_blocking;
 use walrus_metadata::{Command, Metadata, Reply};
-use walrus_storage::{disk::Disk, wal::WalStats};
+use walrus_storage::{
+    disk::Disk,
+    wal::{WalOpenError, WalStats},
+};
+use walrus_types::planted;
 
 use crate::{
     config::RaftConfig,
-    file::FileError,
+    file::{self, FileError},
+    gate::Gate,
     identity::{self, Identity, IdentityError},
     log::{LogOpenError, LogStore},
     machine::Machine,
@@ -35,7 +40,7 @@ use crate::{
     watch::{LeaderAndTerm, Signals, supervise},
 };
 
-const WAL_FOLDER: &str = "wal";
+pub(crate) const WAL_FOLDER: &str = "wal";
 
 /// This node's part of the metadata quorum. Dropping it without [`MetadataNode::shutdown`] is
 /// like a crash: returned results are durable, everything else is open.
@@ -48,6 +53,7 @@ pub struct MetadataNode {
     proposer: Proposer,
     stop: watch::Sender<bool>,
     restarted: RestartGuard,
+    gate: Arc<Gate>,
     pieces: Arc<Mutex<Pieces>>,
     snapshots: Snapshots,
     watcher: JoinHandle<()>,
@@ -62,7 +68,7 @@ pub struct MetadataNode {
 pub enum Start {
     /// It creates a quorum with itself as the only voter.
     Bootstrap(RaftPeer),
-    /// It waits until the leader adds it: see [`Quorum::add_learner`].
+    /// It waits for the leader to send the log. A new node is added by [`Quorum::add_learner`].
     Join,
 }
 
@@ -100,13 +106,55 @@ pub enum OpenError {
         /// The last entry of the snapshot.
         snapshot: Option<u64>,
     },
+    /// The log is older than it has been, and no other voter has the rest.
+    #[error(
+        "the metadata log has gone back in time, as after the restore of an older copy: it lacks \
+         changes that this node has made, and no other voter has them"
+    )]
+    SetBack,
     #[error("{}: {source}", dir.display())]
     Io { dir: PathBuf, source: io::Error },
     #[error("the metadata quorum did not start: {0}")]
     Raft(String),
 }
 
+impl OpenError {
+    /// Whether files of the log are damaged, missing or older. Other errors may pass, or have their
+    /// cause outside the directory.
+    pub fn is_damage(&self) -> bool {
+        match self {
+            Self::Identity(IdentityError::File(file))
+            | Self::Log(LogOpenError::File(file))
+            | Self::Snapshot(file) => file.is_damage(),
+            Self::Log(LogOpenError::Wal(WalOpenError::Io { source, .. })) => {
+                file::is_damage(source)
+            }
+            Self::Log(LogOpenError::Wal(WalOpenError::Config { .. }))
+            | Self::Identity(IdentityError::Storage { .. } | IdentityError::Cluster { .. })
+            | Self::Io { .. }
+            | Self::Raft(_) => false,
+            Self::Identity(IdentityError::Unnamed)
+            | Self::Log(_)
+            | Self::Gap { .. }
+            | Self::SetBack => true,
+        }
+    }
+}
+
 impl MetadataNode {
+    /// Writes the identity of a log again. The caller knows from elsewhere whose log it is. Blocks on
+    /// the disk.
+    ///
+    /// # Errors
+    /// When the directory cannot be written.
+    pub fn restore_identity(
+        disk: &Arc<dyn Disk>,
+        dir: &Path,
+        identity: Identity,
+    ) -> Result<(), FileError> {
+        identity::write(disk, dir, identity)
+    }
+
     /// The identity of the metadata log in a directory; `None` if there is no log. Blocks on the disk.
     ///
     /// # Errors
@@ -144,7 +192,11 @@ impl MetadataNode {
             let files = move || open_files(disk, &folder, identity, &for_files);
             let opening = spawn_blocking(files).await;
             let files = opening.map_err(|error| OpenError::Raft(error.to_string()))??;
-            let Files { log, snapshots, entries, wal_bytes } = files;
+            let Files { log, snapshots, entries, wal_bytes, last_index } = files;
+            let gate = Arc::clone(&config.gate);
+            if last_index < gate.reached() && !planted::is("older-metadata-trusted") {
+                gate.distrust();
+            }
 
             let restarted = RestartGuard::new(log.clone(), config.election_timeout_ms);
             let (machine, views) = Machine::new(snapshots.clone());
@@ -153,6 +205,7 @@ impl MetadataNode {
                 transport: Arc::clone(&transport),
                 views: views.clone(),
                 log: log.clone(),
+                gate: Arc::clone(&gate),
             };
             let raft = raft_config(&config);
             let raft =
@@ -174,6 +227,7 @@ impl MetadataNode {
                 proposer,
                 stop,
                 restarted,
+                gate,
                 pieces,
                 snapshots,
                 watcher,
@@ -194,6 +248,9 @@ impl MetadataNode {
         start: Start,
         limit: Duration,
     ) -> Result<bool, OpenError> {
+        if !self.gate.is_proven() {
+            return self.begin_unproven(id, &start).await.map(|()| false);
+        }
         let mut bootstrapped = false;
         if !self.raft.is_initialized().await.map_err(not_started)? {
             let Start::Bootstrap(peer) = start else {
@@ -231,6 +288,19 @@ impl MetadataNode {
         Ok(bootstrapped)
     }
 
+    /// An unproven member neither creates a quorum nor elects itself. It waits for the other voters.
+    async fn begin_unproven(&self, id: RaftId, start: &Start) -> Result<(), OpenError> {
+        let members = self.quorum().members();
+        let knows_other_voters = members.iter().any(|member| member.votes && member.id != id);
+        if !knows_other_voters && *start != Start::Join {
+            self.shutdown().await;
+            return Err(OpenError::SetBack);
+        }
+        self.raft.runtime_config().elect(false);
+        self.raft.runtime_config().tick(true);
+        Ok(())
+    }
+
     /// Starts the election timers, after a delay if this voter was restarted.
     fn tick_when_allowed(&mut self, id: RaftId) {
         let Some(delay) = self.restarted.election_delay(id.0.as_u128()) else {
@@ -251,6 +321,7 @@ impl MetadataNode {
             raft,
             proposer,
             restarted: self.restarted.clone(),
+            gate: Arc::clone(&self.gate),
             pieces: Arc::clone(&self.pieces),
         }
     }
@@ -361,6 +432,8 @@ pub(crate) struct Files {
     pub(crate) snapshots: Snapshots,
     entries: u64,
     wal_bytes: u64,
+    /// The last entry of the log or of the snapshot.
+    last_index: u64,
 }
 
 pub(crate) fn open_files(
@@ -397,7 +470,8 @@ pub(crate) fn open_files(
     let next = |index: Option<u64>| index.map_or(0, |index| index + 1);
     let last = state.last_log_id.map(|log_id| log_id.index);
     let entries = next(last) - next(purged);
-    Ok(Files { log, snapshots, entries, wal_bytes: opened.bytes })
+    let last_index = last.max(snapshot).unwrap_or(0);
+    Ok(Files { log, snapshots, entries, wal_bytes: opened.bytes, last_index })
 }
 
 fn raft_config(config: &RaftConfig) -> Arc<Config> {
@@ -421,6 +495,8 @@ fn raft_config(config: &RaftConfig) -> Arc<Config> {
         // after a restart than before.
         enable_leader_restore: Some(false),
         enable_pre_vote: Some(true),
+        // A member whose disk was set back gets its entries again. `gate.rs` keeps it from doing harm.
+        allow_log_reversion: Some(true),
         ..Config::default()
     };
     Arc::new(raft.validate().expect("openraft accepts these values"))

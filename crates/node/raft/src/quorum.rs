@@ -7,9 +7,10 @@ use bytes::Bytes;
 use openraft::Raft;
 use parking_lot::Mutex;
 use tokio::time::timeout_at;
-use walrus_metadata::{Metadata, limits::SNAPSHOT_BYTES_MAX};
+use walrus_metadata::{Feature, Metadata, limits::SNAPSHOT_BYTES_MAX};
 
 use crate::{
+    gate::Gate,
     machine::Machine,
     message::{self, NotProposed, Request, Response, SnapshotRequest},
     pieces::{Added, Pieces},
@@ -25,6 +26,7 @@ pub struct Quorum {
     pub(crate) raft: Raft<TypeConfig, Machine>,
     pub(crate) proposer: Proposer,
     pub(crate) restarted: RestartGuard,
+    pub(crate) gate: Arc<Gate>,
     pub(crate) pieces: Arc<Mutex<Pieces>>,
 }
 
@@ -47,12 +49,26 @@ impl Quorum {
         message::encode(&response)
     }
 
+    /// The response to a request that Raft must not see.
+    async fn refusal(&self, request: &Request) -> Option<Response> {
+        if !self.gate.may_receive(request).await {
+            return Some(Response::Failed("its disk is not proven".into()));
+        }
+        if let Request::Append(append) = request
+            && self.state().features().allows(Feature::DiskHistory)
+            && self.proposer.log.is_contradicted_by(append)
+        {
+            self.gate.set_forked();
+            return Some(Response::Failed("it has committed entries that the leader lacks".into()));
+        }
+        let (Request::Vote(asked) | Request::PreVote(asked)) = request else { return None };
+        self.restarted.refusal(asked).map(Response::Vote)
+    }
+
     async fn respond(&self, request: Request) -> Response {
         let failed = |error: &dyn std::fmt::Display| Response::Failed(error.to_string());
-        if let Request::Vote(asked) | Request::PreVote(asked) = &request
-            && let Some(refusal) = self.restarted.refusal(asked)
-        {
-            return Response::Vote(refusal);
+        if let Some(refusal) = self.refusal(&request).await {
+            return refusal;
         }
         if matches!(&request, Request::Append(append) if !append.entries.is_empty()) {
             // Another leader has the entries, so no more pieces follow.

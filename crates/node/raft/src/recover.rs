@@ -23,7 +23,8 @@ const TERM_JUMP: u64 = 1_000_000;
 
 /// Replaces the metadata in `dir` by `metadata`, whose other nodes become learners. One file does
 /// that, a snapshot beyond the end of the log, so a crash leaves the old quorum or the new one.
-/// Blocks on the disk.
+/// `term` is that of the last entry, which a directory that was set aside no longer has. Blocks on the
+/// disk.
 ///
 /// # Errors
 /// The directory cannot be read or written.
@@ -32,13 +33,15 @@ pub async fn recover(
     dir: &Path,
     identity: Identity,
     metadata: &Metadata,
+    term: u64,
 ) -> Result<(), OpenError> {
     let at = |source| OpenError::Io { dir: dir.into(), source };
     let mut files = open_files(disk, dir, identity, &RaftConfig::default())?;
     let me = RaftId::from(identity.storage);
     let last = files.log.state().last_log_id;
     assert!(last.is_none_or(|last| last.index < metadata.applied()), "the log ends before it");
-    let vote = Vote::new(files.log.vote().map_or(0, |vote| vote.leader_id.term) + TERM_JUMP, me);
+    let term = files.log.vote().map_or(term, |vote| vote.leader_id.term.max(term));
+    let vote = Vote::new(term + TERM_JUMP, me);
     let saved = files.log.save_vote(&vote).await;
     files.log.close();
     saved.map_err(at)?;

@@ -7,8 +7,8 @@
 //!  …    the state, as `Metadata::encode` writes it
 //! ```
 //!
-//! The two newest are kept. The older one is for the operator and not for recovery, because the log
-//! before the newest may be purged.
+//! The two newest are kept. A start does not use the older one, because the log before the newest may be
+//! purged. `walrusd recover` does, if the newest is damaged.
 
 use std::{
     io,
@@ -67,12 +67,28 @@ impl Snapshots {
         let at = |source| FileError::Io { path: self.dir.clone(), source };
         let mut all = file::series(&self.disk, &self.dir, PREFIX).map_err(at)?;
         let Some((_, path)) = all.pop_last() else { return Ok(None) };
-        let body = file::read(&self.disk, &path, KIND)?;
-        let damaged = |what: String| FileError::Damaged { path: path.clone(), what };
+        self.read(&path).map(Some)
+    }
+
+    /// As [`Snapshots::newest`], but passes over damaged files.
+    pub(crate) fn newest_intact(&self) -> Result<Option<Snapshot>, FileError> {
+        let at = |source| FileError::Io { path: self.dir.clone(), source };
+        for path in file::series(&self.disk, &self.dir, PREFIX).map_err(at)?.values().rev() {
+            match self.read(path) {
+                Err(why) if why.is_damage() => {}
+                read => return read.map(Some),
+            }
+        }
+        Ok(None)
+    }
+
+    fn read(&self, path: &Path) -> Result<Snapshot, FileError> {
+        let body = file::read(&self.disk, path, KIND)?;
+        let damaged = |what: String| FileError::Damaged { path: path.into(), what };
         let body = body.ok_or_else(|| damaged("it disappeared while it was read".into()))?;
         let (meta, state) = split(&body).map_err(|error| damaged(error.to_string()))?;
         self.newest_bytes.store(state.len() as u64, Relaxed);
-        Ok(Some(Snapshot { meta, snapshot: state }))
+        Ok(Snapshot { meta, snapshot: state })
     }
 }
 

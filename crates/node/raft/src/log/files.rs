@@ -34,12 +34,22 @@ impl EntryFiles {
         let at = |source| FileError::Io { path: self.dir.clone(), source };
         let mut all = BTreeMap::new();
         for path in file::series(&self.disk, &self.dir, PREFIX).map_err(at)?.into_values() {
-            let Some(body) = file::read(&self.disk, &path, KIND)? else { continue };
-            let entries: Vec<Entry> = postcard::from_bytes(&body)
-                .map_err(|why| FileError::Damaged { path, what: why.to_string() })?;
-            all.extend(entries.into_iter().map(|entry| (entry.index(), entry)));
+            all.extend(self.read_one(path)?.into_iter().map(|entry| (entry.index(), entry)));
         }
         Ok(all)
+    }
+
+    /// As [`EntryFiles::read`], without the files that cannot be read.
+    pub(super) fn read_intact(&self) -> BTreeMap<u64, Entry> {
+        let paths = file::series(&self.disk, &self.dir, PREFIX).unwrap_or_default().into_values();
+        let entries = paths.flat_map(|path| self.read_one(path).unwrap_or_default());
+        entries.map(|entry| (entry.index(), entry)).collect()
+    }
+
+    fn read_one(&self, path: PathBuf) -> Result<Vec<Entry>, FileError> {
+        let Some(body) = file::read(&self.disk, &path, KIND)? else { return Ok(Vec::new()) };
+        postcard::from_bytes(&body)
+            .map_err(|why| FileError::Damaged { path, what: why.to_string() })
     }
 
     /// Deletes the files that have no entry after `index`.

@@ -205,6 +205,20 @@ impl Memory {
         kept.map(|kept| kept.entry.log_id()).or(self.purged)
     }
 
+    /// The entry with this index, if the log has it and knows that it is committed.
+    pub(super) fn committed_at(&self, index: u64) -> Option<LogId> {
+        let kept = self.entries.get(self.place(index)?)?;
+        (Some(index) <= self.committed).then(|| kept.entry.log_id())
+    }
+
+    /// The index of the newest entry in the log that is committed and durable.
+    pub(super) fn settled_index(&self) -> Option<u64> {
+        let mut indexes = self.entries.iter().rev().map(|kept| kept.entry.index());
+        let settled =
+            indexes.find(|index| Some(*index) <= self.committed && !self.awaits_flush(*index));
+        settled.or(self.purged.map(|purged| purged.index))
+    }
+
     pub(super) fn log_state(&self) -> LogState<TypeConfig> {
         let last = self.entries.back().map(|kept| kept.entry.log_id());
         LogState { last_purged_log_id: self.purged, last_log_id: last.or(self.purged) }

@@ -11,8 +11,10 @@
 mod files;
 mod lost;
 mod memory;
+mod progress;
 mod records;
 mod rewrite;
+mod salvage;
 
 use std::{
     fmt::Debug,
@@ -37,6 +39,7 @@ use walrus_storage::{
 };
 use walrus_types::planted;
 
+pub(crate) use self::salvage::salvage;
 use self::{
     files::EntryFiles,
     memory::{Memory, command_bytes},
@@ -53,21 +56,17 @@ pub(crate) const PRESSURE_POLL: Duration = Duration::from_millis(5);
 /// The entries of one request take one of this many parts of the ring at most.
 const REQUESTS_PER_RING: u64 = 16;
 
-/// What to do about a log that cannot be used.
-const REPLACE: &str = "if other nodes have the metadata, replace this node: \
-                       see \"Replace a lost disk\" in docs/runbooks.md";
-
 /// Why the metadata log cannot be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum LogOpenError {
     #[error(transparent)]
     Wal(#[from] WalOpenError),
-    #[error("{0}\n  next: {REPLACE}")]
+    #[error("{0}")]
     File(FileError),
     /// Durable records are lost, and one of them may have been a vote.
-    #[error("the metadata log in {} is damaged: {what}\n  next: {REPLACE}", dir.display())]
+    #[error("the metadata log in {} is damaged: {what}", dir.display())]
     Damaged { dir: PathBuf, what: String },
-    #[error("the metadata log in {} is incomplete: {what}\n  next: {REPLACE}", dir.display())]
+    #[error("the metadata log in {} is incomplete: {what}", dir.display())]
     Inconsistent { dir: PathBuf, what: LogInconsistency },
 }
 
