@@ -32,6 +32,7 @@ use crate::{
     controller::ControllerState,
     counters::Metrics,
     disks::Disks,
+    history::History,
     lease::Lease,
     nodes::{self, TopicTerms},
     partition::{
@@ -124,6 +125,8 @@ pub struct Broker {
     /// The segments on all disks.
     pub store: Stores,
     pub disks: Arc<Disks>,
+    /// Whether the disks of this node or of others have gone back in time.
+    pub history: Arc<History>,
     /// The metadata quorum: reads and changes the metadata.
     pub raft: MetadataNode,
     pub metrics: Metrics,
@@ -172,6 +175,8 @@ pub struct Parts {
     pub time: Timekeeper,
     /// See [`Broker::store`].
     pub disks: Arc<Disks>,
+    /// See [`Broker::history`].
+    pub history: Arc<History>,
     /// See [`Broker::raft`].
     pub raft: MetadataNode,
     /// See [`Broker::metrics`].
@@ -191,7 +196,7 @@ pub struct Parts {
 
 impl Broker {
     pub fn new(parts: Parts) -> Arc<Self> {
-        let Parts { config, identity, clock, disks, raft, metrics, .. } = parts;
+        let Parts { config, identity, clock, disks, history, raft, metrics, .. } = parts;
         let Parts { time, replicas, lease, controller, peers, streams, leader_context, .. } = parts;
         let bucket = ClusterBucket::new(&config, raft.watch());
         replicas.set_bucket(Arc::clone(&bucket));
@@ -204,6 +209,7 @@ impl Broker {
             time,
             store: disks.stores.clone(),
             disks,
+            history,
             raft,
             metrics,
             gc: RetentionStats::default(),

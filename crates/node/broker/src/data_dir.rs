@@ -8,6 +8,8 @@
 //!     admin                      the address of the admin port, for health checks on this machine
 //!     run.json                   broker epoch, boot id, whether the last stop was clean
 //!     disks.json                 further disks and logs, if there are any: `disks/list.rs`
+//!     marks                      how far the node has come: `marks.rs`; other directories have copies
+//!     witnessed                  how far other nodes have come: `history/keep.rs` of the broker
 //!     clock                      the last known time: `clock.rs` of the broker
 //!     history/                   the samples of the last day; may be deleted
 //!     user_data/                 write-ahead log and segments, managed by the storage crate
@@ -15,11 +17,13 @@
 //! ```
 //!
 //! Both JSON files are replaced atomically (write a temporary file, fsync, rename, fsync the
-//! directory) and have a CRC-32C. This module creates `user_data` and `raft_meta`, but does not use
+//! directory) and have a CRC-32C. If one is damaged, missing or older, the marks restore it. This module creates `user_data` and `raft_meta`, but does not use
 //! them.
 
 mod error;
 pub(crate) mod file;
+pub mod marks;
+pub(crate) mod slots;
 
 use std::{
     io::{self, Read as _, Write as _},
@@ -29,15 +33,19 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
+use tracing::warn;
 use walrus_host::{
     fs::{self, File, Lock, OpenOptions},
     process, random,
 };
-use walrus_metadata::FeatureLevel;
+use walrus_metadata::{Feature, FeatureLevel};
 use walrus_types::{BrokerEpoch, ClusterId, NodeId, StorageId};
 
 pub use self::error::DataDirError;
-use self::file::{failed, make_dir, read, replace};
+use self::{
+    file::{failed, make_dir, read, replace},
+    marks::{BROKER_EPOCH_JUMP, Marks},
+};
 
 /// The format of `run.json`, and the first one of `identity.json`. The format of the latter is the
 /// feature level that walrusd must support to open the data directory.
@@ -95,6 +103,7 @@ pub struct DataDir {
     identity: Identity,
     run: Run,
     previous: Option<PreviousRun>,
+    marks: Option<Marks>,
     /// Closing the file releases the lock.
     _lock: File,
 }
@@ -113,10 +122,21 @@ impl DataDir {
         make_dir(root)?;
         make_dir(&dir)?;
         let lock = hold(&dir)?;
-        let identity = match read::<Identity>(&dir.join(IDENTITY), FeatureLevel::NEWEST.0.into())? {
-            Some(identity) => identity,
-            None => found(&dir, node, expected)?,
+        let marks = Marks::of_node(&dir);
+        let identity = match (identity_in(&dir), &marks) {
+            (Ok(Some(identity)), None) => identity,
+            (Ok(Some(identity)), Some(marks))
+                if identity.registered || identity.storage_id != marks.owner.storage =>
+            {
+                identity
+            }
+            (Ok(_) | Err(DataDirError::Damaged { .. }), Some(marks)) => {
+                restore_identity(&dir, marks)?
+            }
+            (Ok(None), None) => found(&dir, node, expected)?,
+            (Err(why), _) => return Err(why),
         };
+        let marks = marks.filter(|marks| marks.owner.storage == identity.storage_id);
         if identity.node_id != node {
             return Err(DataDirError::OtherNode { dir, found: identity.node_id, given: node });
         }
@@ -125,12 +145,12 @@ impl DataDir {
         {
             return Err(DataDirError::OtherCluster { dir, found, expected });
         }
-        let (run, previous) = count_start(&dir)?;
+        let (run, previous) = count_start(&dir, marks.as_ref())?;
         restrict(&dir)?;
         for part in ["user_data", "raft_meta"] {
             make_dir(&dir.join(part))?;
         }
-        Ok(Self { dir, identity, run, previous, _lock: lock })
+        Ok(Self { dir, identity, run, previous, marks, _lock: lock })
     }
 
     pub fn path(&self) -> &Path {
@@ -159,6 +179,16 @@ impl DataDir {
 
     pub fn identity(&self) -> &Identity {
         &self.identity
+    }
+
+    /// How far the node had come at this start; `None` before feature level 5.
+    pub fn marks(&self) -> Option<&Marks> {
+        self.marks.as_ref()
+    }
+
+    /// Whether other nodes may remember marks of this one.
+    pub fn may_have_had_marks(&self) -> bool {
+        self.identity.registered && self.level().knows(Feature::DiskHistory)
     }
 
     /// The broker epoch of this run: 1 for the first. It is durable before `open` returns.
@@ -332,26 +362,65 @@ fn found(dir: &Path, node: NodeId, cluster: Option<ClusterId>) -> Result<Identit
         clean: true,
     };
     replace(dir, RUN, &none)?;
-    let since = walrus_host::clock::wall().duration_since(UNIX_EPOCH).unwrap_or_default();
     let identity = Identity {
         format: FORMAT,
         node_id: node,
         storage_id: StorageId(random::uuid()),
         cluster_id: cluster,
         registered: false,
-        created_ms: u64::try_from(since.as_millis()).unwrap_or(u64::MAX),
+        created_ms: now_ms(),
     };
     replace(dir, IDENTITY, &identity)?;
     Ok(identity)
 }
 
-/// Increases the broker epoch, durably.
-fn count_start(dir: &Path) -> Result<(Run, Option<PreviousRun>), DataDirError> {
+fn now_ms() -> u64 {
+    let since = walrus_host::clock::wall().duration_since(UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// Only a registered node at feature level 5 has marks, so they have all that its identity needs.
+fn restore_identity(dir: &Path, marks: &Marks) -> Result<Identity, DataDirError> {
+    warn!(
+        "{IDENTITY} is damaged, missing or old, and is written again from the marks of this node"
+    );
+    let identity = Identity {
+        format: Feature::DiskHistory.since().0.into(),
+        node_id: marks.owner.node,
+        storage_id: marks.owner.storage,
+        cluster_id: Some(marks.cluster),
+        registered: true,
+        created_ms: now_ms(),
+    };
+    replace(dir, IDENTITY, &identity)?;
+    Ok(identity)
+}
+
+/// The last run. If the marks know better, its broker epoch lies beyond all that the node has used.
+fn last_run(dir: &Path, marks: Option<&Marks>) -> Result<Run, DataDirError> {
     let path = dir.join(RUN);
-    let last: Run = read(&path, FORMAT)?.ok_or_else(|| DataDirError::Damaged {
-        path: path.clone(),
-        why: "it is missing, but has the broker epoch of this node".into(),
-    })?;
+    let known = marks.map(Marks::last_broker_epoch);
+    match (read::<Run>(&path, FORMAT), known) {
+        (Ok(Some(run)), _) if Some(run.incarnation) >= known => Ok(run),
+        (Ok(_) | Err(DataDirError::Damaged { .. }), Some(known)) => {
+            warn!(%known, "{RUN} is damaged, missing or old: continuing after the last known broker epoch");
+            let incarnation = BrokerEpoch(known.0.saturating_add(BROKER_EPOCH_JUMP));
+            Ok(Run { format: FORMAT, incarnation, boot_id: String::new(), clean: false })
+        }
+        (Ok(_), None) => {
+            let why = "it is missing, but has the broker epoch of this node".into();
+            Err(DataDirError::Damaged { path, why })
+        }
+        (Err(why), _) => Err(why),
+    }
+}
+
+/// Increases the broker epoch, durably.
+fn count_start(
+    dir: &Path,
+    marks: Option<&Marks>,
+) -> Result<(Run, Option<PreviousRun>), DataDirError> {
+    let last = last_run(dir, marks)?;
     let boot_id = process::boot_id();
     let previous = (last.incarnation.0 > 0).then(|| PreviousRun {
         incarnation: last.incarnation,

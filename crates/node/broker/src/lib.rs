@@ -10,6 +10,7 @@
 //!  bucket       opens the bucket and reads from it
 //!  scrub        checks sealed segments
 //!  quarantine   keeps what nobody has deleted            deletion decides
+//!  history      notices disks that went back in time    walrus-controller decides
 //!  peer         the peer port and the connections to it
 //!  ask          typed requests to other nodes, for the crates above
 //! ```
@@ -35,6 +36,7 @@ pub mod disk;
 pub mod disks;
 pub mod frames;
 pub mod gc;
+pub mod history;
 mod internal_topics;
 pub mod kept_files;
 pub mod lease;

@@ -23,6 +23,7 @@ use walrus_types::{BrokerEpoch, ClusterId, NodeId};
 
 use crate::{
     controller::ControllerState,
+    history::History,
     peer::{
         append::{AnswerMessage, AppendAnswer, AppendMessage},
         frame::Subject,
@@ -128,6 +129,7 @@ pub trait Claims: Send + Sync + 'static {
 pub struct PeerNode {
     peers: Arc<Peers>,
     group: OnceLock<Quorum>,
+    history: OnceLock<Arc<History>>,
     replicas: OnceLock<Arc<Replicas>>,
     heartbeats: OnceLock<Arc<dyn Heartbeats>>,
     rolls: OnceLock<Arc<dyn RollRequests>>,
@@ -142,6 +144,7 @@ impl PeerNode {
         Arc::new(Self {
             peers,
             group: OnceLock::new(),
+            history: OnceLock::new(),
             replicas: OnceLock::new(),
             heartbeats: OnceLock::new(),
             rolls: OnceLock::new(),
@@ -154,6 +157,11 @@ impl PeerNode {
     /// Handles messages of the metadata quorum from now on.
     pub fn register_raft(&self, group: Quorum) {
         let _there = self.group.set(group);
+    }
+
+    /// Compares marks with other brokers from now on.
+    pub fn register_history(&self, history: Arc<History>) {
+        let _there = self.history.set(history);
     }
 
     /// Handles appends, fences and copies from now on.
@@ -315,6 +323,11 @@ impl PeerHandler for PeerNode {
         match subject {
             Subject::Raft => match group.filter(|group| !is_expelled(group, &from)) {
                 Some(group) => Box::pin(async move { group.handle(&body).await }),
+                None => nothing(),
+            },
+            // A node whose metadata is old or empty may not know the sender as a member.
+            Subject::History => match self.history.get().filter(|_| from.cluster == cluster) {
+                Some(history) => Box::pin(std::future::ready(history.answer(from, &body))),
                 None => nothing(),
             },
             Subject::Join => {

@@ -9,6 +9,7 @@ use crate::{
     Broker, backup, compaction, confirm,
     controller::{apply_metadata, broker_cluster, monitor, removals},
     disks::keeper,
+    history,
     partition::follower_events::probe,
     quarantine, scrub,
     tasks::Tasks,
@@ -25,6 +26,7 @@ pub fn start(broker: &Arc<Broker>, tasks: &Tasks) {
     tasks.spawn("scrubber", scrub::start(Arc::clone(broker)));
     tasks.spawn("disks", keeper::run(Arc::clone(broker)));
     tasks.spawn("quarantine", quarantine::run(Arc::clone(broker)));
+    tasks.spawn("prove replicas", history::prove::run(Arc::clone(broker)));
     tasks.spawn("backup", backup::run(Arc::clone(broker)));
     let broker = Arc::clone(broker);
     tasks.spawn("delete leftover files", async move {

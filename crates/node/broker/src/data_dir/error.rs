@@ -66,9 +66,7 @@ pub enum DataDirError {
     /// create another metadata quorum with the same cluster id.
     #[error(
         "{dir:?} belongs to cluster {cluster} but has no metadata log in raft_meta/: what this \
-         node knew of its topics is gone\n  next: restore that directory from a backup; if other \
-         nodes hold the cluster's metadata, remove this node there and start it with an empty \
-         --data-dir"
+         node knew of its topics is gone"
     )]
     MetadataLost { dir: PathBuf, cluster: ClusterId },
     /// There is data without an identity: it is not from walrusd, or an incomplete copy.

@@ -96,7 +96,7 @@ fn a_folder_is_bound_to_one_cluster() {
     assert_eq!(dir.identity().cluster_id, Some(one));
     dir.expect_metadata(true).unwrap();
     let lost = dir.expect_metadata(false).unwrap_err().to_string();
-    assert!(lost.contains(&one.to_string()) && lost.contains("\n  next: "), "{lost}");
+    assert!(lost.contains(&one.to_string()), "{lost}");
 }
 
 #[test]

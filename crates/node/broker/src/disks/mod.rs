@@ -12,6 +12,7 @@ pub mod keeper;
 pub mod list;
 mod lost;
 mod open;
+mod places;
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -111,10 +111,12 @@ pub enum Subject {
     Rpc,
     /// The controller asks for a copy of a sealed segment.
     Repair,
+    /// Two nodes compare their marks: see [`history`](crate::history). Since feature level 5.
+    History,
 }
 
 impl Subject {
-    const ALL: [(u8, Self); 11] = [
+    const ALL: [(u8, Self); 12] = [
         (1, Self::Raft),
         (2, Self::Join),
         (3, Self::Heartbeat),
@@ -126,6 +128,7 @@ impl Subject {
         (9, Self::Roll),
         (10, Self::Repair),
         (11, Self::Rpc),
+        (12, Self::History),
     ];
 
     pub fn code(self) -> u8 {

@@ -204,18 +204,7 @@ impl Peers {
         limit: Duration,
     ) -> Result<(PeerIdentity, Bytes), CallError> {
         let until = Instant::now() + limit;
-        let storage = if connect::is_name(host) { expected } else { None };
-        let slot = self.slot(SlotKey { host: host.to_owned(), port, lane, storage })?;
-        let late = || CallError::NotSent(format!("{host}:{port}: connection timed out"));
-        let live = timeout_at(until, self.live(&slot, host, port, expected, lane));
-        let live = live.await.map_err(|_elapsed| late())??;
-        if let Some(expected) = expected.filter(|expected| *expected != live.peer.storage) {
-            let there = live.peer;
-            return Err(CallError::NotSent(format!(
-                "{host}:{port} is {} with storage {}, not storage {expected}",
-                there.node, there.storage
-            )));
-        }
+        let live = self.live_to((host, port), expected, lane, until).await?;
         let count = |body_bytes: usize| {
             self.racks.count(cause, live.locality.get(), frame::PREFIX_BYTES + body_bytes);
         };
@@ -233,6 +222,39 @@ impl Peers {
                 Err(CallError::NoAnswer(format!("{host}:{port}: no response within {limit:?}")))
             }
         }
+    }
+
+    /// Opens the connection that [`Peers::ask`] would use, and returns who is at its other end.
+    pub(crate) async fn connect(
+        &self,
+        at: (&str, u16),
+        expected: Option<StorageId>,
+        lane: Lane,
+        until: Instant,
+    ) -> Result<PeerIdentity, CallError> {
+        Ok(self.live_to(at, expected, lane, until).await?.peer)
+    }
+
+    async fn live_to(
+        &self,
+        (host, port): (&str, u16),
+        expected: Option<StorageId>,
+        lane: Lane,
+        until: Instant,
+    ) -> Result<Arc<Live>, CallError> {
+        let storage = if connect::is_name(host) { expected } else { None };
+        let slot = self.slot(SlotKey { host: host.to_owned(), port, lane, storage })?;
+        let late = || CallError::NotSent(format!("{host}:{port}: connection timed out"));
+        let live = timeout_at(until, self.live(&slot, host, port, expected, lane));
+        let live = live.await.map_err(|_elapsed| late())??;
+        if let Some(expected) = expected.filter(|expected| *expected != live.peer.storage) {
+            let there = live.peer;
+            return Err(CallError::NotSent(format!(
+                "{host}:{port} is {} with storage {}, not storage {expected}",
+                there.node, there.storage
+            )));
+        }
+        Ok(live)
     }
 
     /// Returns the identity of the broker at `host:port`, over a connection of its own. It

@@ -37,6 +37,7 @@ impl Replicas {
             | Subject::Append
             | Subject::Position
             | Subject::Roll
+            | Subject::History
             | Subject::Rpc => Bytes::new(),
         }
     }
