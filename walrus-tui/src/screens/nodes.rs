@@ -58,6 +58,9 @@ pub(super) fn state(entry: &NodeEntry) -> (Level, &'static str) {
     if node.stale_ms.is_some() && entry.silent.is_none() && node.state != NodeState::Removed {
         return (Level::Error, "no quorum");
     }
+    if node.unproven {
+        return (Level::Warn, "unproven");
+    }
     let level = match (node.state, &entry.silent) {
         (NodeState::Fenced, _) => Level::Error,
         (NodeState::Active, None) => Level::Info,

@@ -80,6 +80,7 @@ pub(super) fn table_of<'a>(nodes: impl Iterator<Item = &'a Node>) -> String {
                 node.node.to_string(),
                 match node.stale_ms {
                     Some(ms) => format!("unknown, no quorum ({state} {} ago)", crate::out::age(ms)),
+                    None if node.unproven => format!("{state}, unproven"),
                     None if node.leaders_drained => format!("{state}, leaders drained"),
                     None => state.to_owned(),
                 },

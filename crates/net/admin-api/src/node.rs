@@ -105,6 +105,9 @@ pub struct Node {
     /// The same for its partition leaders only.
     #[serde(default)]
     pub leaders_drained: bool,
+    /// Its disk has gone back in time, and it has not caught up yet.
+    #[serde(default)]
+    pub unproven: bool,
     /// The id of its data directory.
     pub storage: StorageId,
     /// The broker epoch. Each start has a greater one.

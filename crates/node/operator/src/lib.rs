@@ -67,6 +67,7 @@ mod state;
 pub mod topics;
 pub mod transactions;
 pub mod unavailable;
+pub mod unproven;
 pub mod usage;
 pub mod users;
 pub mod views;

@@ -60,6 +60,7 @@ fn read(operator: &Operator) -> NodeFacts {
         racks: Some(operator.broker.racks().read()),
         link_groups: crate::links::groups::facts(operator),
         disk_full: Some(stats.disk_full),
+        nodes_unproven: count(crate::unproven::nodes(operator, &metadata).len()),
         retention_paused: Some(operator.broker.time.pause().is_some()),
         certificate_days: operator.certificate_days(),
         schema_versions: Some(operator.broker.metadata().schemas().versions().len() as u64),

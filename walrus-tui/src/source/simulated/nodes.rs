@@ -46,6 +46,7 @@ impl Simulated {
         let address = |port: usize| format!("10.0.0.{}:{port}", at + 1);
         let stored: u64 =
             self.logs.iter().flat_map(|log| &log.sealed).filter_map(|segment| segment.bytes).sum();
+        let free_bytes = (3_u64 << 38).saturating_sub(stored);
         let is_down = life.back_at_ms.is_some();
         let vitals = NodeStats {
             version: "0.1.0".to_owned(),
@@ -68,10 +69,7 @@ impl Simulated {
             gc: Some(self.gc(at)),
             transactions: Some(transactions(leads)),
             bucket: None,
-            disk: Some(DiskView {
-                total_bytes: 1 << 40,
-                free_bytes: (3_u64 << 38).saturating_sub(stored),
-            }),
+            disk: Some(DiskView { total_bytes: 1 << 40, free_bytes }),
             resident_bytes: Some(48 << 20),
             cpu_ms: Some(life.cpu_ms),
             busiest: Some(self.busiest(at)),
@@ -88,6 +86,7 @@ impl Simulated {
                 state: life.state,
                 drains: life.drains,
                 leaders_drained: false,
+                unproven: false,
                 storage: StorageId(uuid(at)),
                 incarnation: BrokerEpoch(life.incarnation),
                 rack: Some(format!("zone-{}", ["a", "b", "c"][at % 3])),

@@ -143,6 +143,15 @@ codes! {
         DiskFailed = "disk_failed", "warning",
             means "the node runs without one of its disks",
             remedy "[bring it back or replace it](disks.md#a-failed-disk)";
+        NodeUnproven = "node_unproven", "warning",
+            means "the node's disk has [gone back in time](disks.md#volume-snapshots), or its \
+                metadata log was damaged. Its vote and its replicas do not count until it has caught up",
+            remedy "keep the other nodes running: it catches up by itself";
+        NoProvenMajority = "no_proven_majority", "critical",
+            means "voters may have forgotten metadata, and too few other voters run for them to \
+                catch up",
+            remedy "start the named nodes. If that is impossible, see \
+                [no proven majority](recovery.md#no-proven-majority)";
         OneDiskFull = "one_disk_full", "warning",
             means "one disk is full, so new segments go to the node's other disks",
             remedy "make room, or drain the disk for a while";

@@ -59,10 +59,13 @@ pub(super) fn ordered(status: &ClusterStatus, mut findings: Vec<Finding>) -> Vec
 
 /// A lost quorum comes first, then the nodes that are down, then everything else.
 fn rank_as_cause(finding: &Finding) -> usize {
-    if finding.code == FindingCode::QuorumLost {
+    if finding.code == FindingCode::NoProvenMajority {
         return 0;
     }
-    1 + DOWN.iter().position(|code| finding.code == *code).unwrap_or(DOWN.len())
+    if finding.code == FindingCode::QuorumLost {
+        return 1;
+    }
+    2 + DOWN.iter().position(|code| finding.code == *code).unwrap_or(DOWN.len())
 }
 
 fn is_down(finding: &Finding) -> bool {
@@ -71,8 +74,9 @@ fn is_down(finding: &Finding) -> bool {
 
 fn explains(status: &ClusterStatus, cause: &Finding, effect: &Finding) -> bool {
     let affected = affected_topics(status, effect);
-    if cause.code == FindingCode::QuorumLost {
+    if cause.code == FindingCode::QuorumLost || cause.code == FindingCode::NoProvenMajority {
         return is_down(effect)
+            || (effect.code == FindingCode::QuorumLost && cause.code != effect.code)
             || affected.is_some()
             || effect.code == FindingCode::PartitionFailing;
     }

@@ -27,6 +27,7 @@ mod racks;
 pub mod reported;
 mod segments;
 pub mod troubles;
+pub mod unproven;
 
 use walrus_admin_api::{
     cluster::ClusterStatus,

@@ -18,6 +18,7 @@ fn cluster(nodes: i32) -> ClusterStatus {
         state: NodeState::Active,
         drains: false,
         leaders_drained: false,
+        unproven: false,
         storage: StorageId::default(),
         incarnation: BrokerEpoch(1),
         rack: None,

@@ -26,6 +26,7 @@ const RULED_OUT: &[(&str, &[FindingCode])] = &[
             FindingCode::Unreachable,
             FindingCode::PartitionFailing,
             FindingCode::QuorumLost,
+            FindingCode::NoProvenMajority,
         ],
     ),
     (

@@ -49,6 +49,8 @@ pub struct NodeFacts {
     pub disk_reserve_bytes: Option<u64>,
     /// Whether produce requests are rejected because the reserve is reached.
     pub disk_full: Option<bool>,
+    /// Nodes whose disks have gone back in time, and that have not caught up.
+    pub nodes_unproven: Option<u64>,
     /// Whether time-based retention is paused because the clock jumped ahead.
     pub retention_paused: Option<bool>,
     /// Days until the certificate for clients expires.

@@ -15,6 +15,7 @@ pub fn all(operator: &Operator, metadata: &Metadata, census: &Census) -> Vec<Nod
     let group = operator.broker.raft.quorum();
     let members = group.members();
     let leader = if stale_ms.is_none() { group.leader() } else { None };
+    let unproven = crate::unproven::nodes(operator, metadata);
     let of = |(id, node): (&NodeId, &Arc<walrus_metadata::Node>)| {
         let member = members.iter().find(|member| member.id == RaftId::from(node.storage));
         Node {
@@ -22,6 +23,7 @@ pub fn all(operator: &Operator, metadata: &Metadata, census: &Census) -> Vec<Nod
             state: state(node.state),
             drains: node.drains,
             leaders_drained: node.has_leaders_drained(),
+            unproven: unproven.contains(id),
             storage: node.storage,
             incarnation: node.broker_epoch,
             rack: node.rack.clone(),

@@ -35,6 +35,11 @@ pub(super) const HEALTH: &[Family] = &[
     )
     .by(&["code", "severity", "subject"]),
     Family::gauge(
+        "walrus_nodes_unproven",
+        "Nodes whose disks have gone back in time, and that have not caught up",
+        |node, out| out.known(node.facts.nodes_unproven),
+    ),
+    Family::gauge(
         "walrus_disk_full_in_seconds",
         "Time until the disk is full up to its reserve, while it fills",
         |node, out| out.known(node.facts.disk_full_in_ms.map(|ms| ms / 1_000)),
