@@ -53,7 +53,7 @@ pub(crate) fn assemble(
     peer_port: &PeerPort,
 ) -> (Arc<Operator>, Scheduled) {
     let Process { config, metrics, tasks, admin_port, certificates, provider } = process;
-    let Opened { identity, raft, disks, .. } = opened;
+    let Opened { identity, raft, disks, history: marks, .. } = opened;
     let me = ReplicaId { node: identity.node, storage: identity.storage };
     let writer = Writer { node: identity.node, broker_epoch: identity.broker_epoch };
     let peers = Arc::clone(&peer_port.peers);
@@ -87,6 +87,7 @@ pub(crate) fn assemble(
         clock,
         time,
         disks,
+        history: marks,
         raft,
         metrics,
         replicas,

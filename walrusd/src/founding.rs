@@ -69,8 +69,11 @@ pub fn check(data_dir: &Path, given: NodeId) -> Result<(), FoundingError> {
 
 /// Whether a node's data directory has no cluster and no data.
 fn is_empty(own: &Path) -> Result<bool, DataDirError> {
-    let in_cluster =
-        data_dir::identity_in(own)?.is_some_and(|identity| identity.cluster_id.is_some());
+    let in_cluster = match data_dir::identity_in(own) {
+        // The start restores the file, or says why it cannot.
+        Err(DataDirError::Damaged { .. }) => true,
+        identity => identity?.is_some_and(|identity| identity.cluster_id.is_some()),
+    };
     let holds =
         |part: &str| fs::read_dir(own.join(part)).is_ok_and(|mut entries| entries.next().is_some());
     Ok(!in_cluster && !holds("raft_meta") && !holds("user_data"))

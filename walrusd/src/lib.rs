@@ -32,6 +32,7 @@ pub mod listeners;
 mod log_tail;
 pub mod logging;
 pub mod notify;
+mod own_metadata;
 pub mod registration;
 pub mod reload;
 mod removed;

@@ -3,11 +3,12 @@
 
 use tracing::info;
 use walrus_admin_api::LastResort;
-use walrus_broker::{Identity, peer::Peers};
+use walrus_broker::{Identity, history::History, peer::Peers};
 use walrus_metadata::{
     Address, Command, ConfigResource, LISTENERS_CONFIG, Metadata, Register, RegisterRefusal, Reply,
     SETTINGS_CONFIG, SetConfigs, listeners_config,
 };
+use walrus_operator::unproven;
 use walrus_raft::{MetadataNode, ProposeError};
 
 use crate::bootstrap::{BootstrapError, Patience, REMOVED_NEXT, sent_away};
@@ -53,6 +54,48 @@ fn next_step(refusal: &RegisterRefusal) -> String {
     }
 }
 
+/// Waits until no voter objects to this node's disk, or until its metadata has caught up.
+///
+/// # Errors
+/// The other nodes reject this one, so it can never catch up.
+pub async fn until_proven(
+    raft: &MetadataNode,
+    peers: &Peers,
+    history: &History,
+    waiting: impl Fn(&str),
+) -> Result<(), RegisterError> {
+    history.asked_all().await;
+    let mut patience = Patience::default();
+    while !history.may_register() {
+        let own = "comparing its disk with what the other nodes remember";
+        let why = rejection(raft, peers, &mut patience).await?.unwrap_or_else(|| own.to_owned());
+        waiting(&why);
+        patience.wait(&unproven_reason(history).unwrap_or(why)).await;
+    }
+    Ok(())
+}
+
+/// The worst finding about unproven nodes, with its advice.
+pub fn unproven_reason(history: &History) -> Option<String> {
+    let finding = unproven::findings(history).into_iter().next()?;
+    Some([vec![finding.message.clone()], finding.advice_lines()].concat().join("; "))
+}
+
+/// Why another node rejects this one, while that may still pass. Without this check, a node that all
+/// others reject would wait for ever.
+async fn rejection(
+    raft: &MetadataNode,
+    peers: &Peers,
+    patience: &mut Patience,
+) -> Result<Option<String>, BootstrapError> {
+    let others = raft.quorum().members().into_iter().map(|member| member.peer);
+    let Some(rejection) = sent_away(peers, others).await else {
+        patience.not_rejected();
+        return Ok(None);
+    };
+    patience.rejected(rejection).map(Some)
+}
+
 /// Registers the node and returns the metadata index up to which it has applied the registration.
 /// Passes the reason to `waiting` while it waits.
 ///
@@ -94,14 +137,8 @@ pub async fn register(
             }
             Err(why @ (ProposeError::NotLeader { .. } | ProposeError::Full)) => why,
         };
-        // Without this check, a node that all others reject would wait for ever.
-        let others = raft.quorum().members().into_iter().map(|member| member.peer);
-        let why = if let Some(rejection) = sent_away(peers, others).await {
-            patience.rejected(rejection)?
-        } else {
-            patience.not_rejected();
-            format!("{why}; {}", LastResort::recover())
-        };
+        let rejection = rejection(raft, peers, &mut patience).await?;
+        let why = rejection.unwrap_or_else(|| format!("{why}; {}", LastResort::recover()));
         waiting(&why);
         patience.wait(&why).await;
     }

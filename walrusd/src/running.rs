@@ -11,6 +11,7 @@ use futures::future::join_all;
 use tracing::{error, info, warn};
 use walrus_broker::{
     Broker,
+    history::Halt,
     partition::{hand_over::hand_over, resume::resume},
     tasks::Tasks,
 };
@@ -323,6 +324,12 @@ async fn failure(broker: &Broker) -> Ending {
         if let Some(why) = log_failure(broker) {
             return Ending::Failed(why);
         }
+        match broker.history.halt() {
+            Some(Halt::Restart(why)) => return Ending::Disks(why),
+            Some(Halt::Failed(why)) => return Ending::Failed(why),
+            // A twin is found before the node serves.
+            Some(Halt::Twin(_)) | None => {}
+        }
         if let Some(why) = broker.disks.restart_reason() {
             return Ending::Disks(why);
         }
@@ -358,6 +365,7 @@ async fn close(
         report_failure(health, &why);
         return Err(anyhow::anyhow!("{why}"));
     }
+    operator.broker.history.close().await;
     // Also if a request still uses the node: a fenced one opens both logs again in this process.
     operator.broker.raft.shutdown().await;
     close_store(Arc::clone(&operator.broker.disks)).await?;

@@ -17,6 +17,7 @@ use walrus_broker::{
     Identity,
     clock::Clock,
     disks::{Disks, device},
+    history::{Halt, History, HistoryParts},
     peer::{PeerIdentity, PeerTls, Peers, server},
     peer_node::PeerNode,
     quarantine::Listing,
@@ -25,9 +26,9 @@ use walrus_broker::{
 use walrus_config::{Config, HostPort};
 use walrus_host::{net::TcpListener, spawn_blocking};
 use walrus_metadata::{Feature, NodeState, Register, RegisterRefusal};
-use walrus_raft::{MetadataNode, RaftConfig, RaftPeer, Transport};
+use walrus_raft::{Gate, MetadataNode, OpenError, RaftConfig, RaftPeer, Start, Transport};
 use walrus_storage::disk::Disk;
-use walrus_types::ReplicaId;
+use walrus_types::{ReplicaId, planted};
 
 use crate::{
     admin::{BootstrapChoice, BootstrapSignal, Health},
@@ -35,7 +36,8 @@ use crate::{
     data_dir::DataDir,
     features,
     listeners::{ListenError, NodeAddresses},
-    registration::{RegisterError, publish, register},
+    own_metadata,
+    registration::{RegisterError, publish, register, unproven_reason, until_proven},
     removed,
 };
 
@@ -105,6 +107,8 @@ pub struct Startup<'a> {
     pub disk: Arc<dyn Disk>,
     /// The nodes that the settings or the operator have named for a join.
     named: Vec<HostPort>,
+    /// Why this start has set the metadata log aside, if it has.
+    damage: Option<String>,
 }
 
 /// A node with open metadata and log.
@@ -116,6 +120,8 @@ pub struct Opened {
     /// Its logs of records.
     pub disks: Arc<Disks>,
     listing: Listing,
+    /// Whether its disks have gone back in time.
+    pub history: Arc<History>,
     joins: bool,
     /// Whether this start created the cluster.
     founded: bool,
@@ -141,6 +147,7 @@ impl<'a> Startup<'a> {
             bootstrap,
             disk,
             named: Vec::new(),
+            damage: None,
         }
     }
 
@@ -149,11 +156,8 @@ impl<'a> Startup<'a> {
     /// # Errors
     /// The data directory, or the settings, belong to another cluster.
     pub async fn form(&mut self) -> Result<Bootstrapped> {
-        let raft_meta = self.data_dir.raft_meta();
-        let found = MetadataNode::find(&self.disk, &raft_meta)?;
-        let has_wal = MetadataNode::has_wal(&*self.disk, &raft_meta)
-            .with_context(|| format!("cannot read {}", raft_meta.display()))?;
-        self.data_dir.expect_metadata(found.is_some() && has_wal)?;
+        self.damage = own_metadata::prepare(&self.disk, self.data_dir)?;
+        let found = MetadataNode::find(&self.disk, &self.data_dir.raft_meta())?;
         let folder = match (self.data_dir.identity().cluster_id, found) {
             (Some(cluster), _) => Folder::In(cluster),
             (None, Some(identity)) => Folder::Joining(identity.cluster),
@@ -225,22 +229,7 @@ impl<'a> Startup<'a> {
             cluster,
             broker_epoch: self.data_dir.broker_epoch(),
         };
-        let raft_identity = walrus_raft::Identity { storage: identity.storage, cluster };
-        let transport: Arc<dyn Transport> = Arc::<Peers>::clone(&self.peer_port.peers);
-        let raft_meta = self.data_dir.raft_meta();
-
-        let ring_bytes = self.config.metadata_ring_bytes;
-        let raft = MetadataNode::open(
-            Arc::clone(&self.disk),
-            &raft_meta,
-            raft_identity,
-            formed.start,
-            transport,
-            RaftConfig {
-                election_timeout_ms: self.config.failover.election_timeout_ms,
-                ..ring_bytes.map_or_else(RaftConfig::default, RaftConfig::with_ring)
-            },
-        );
+        let gate = own_metadata::gate(self.data_dir);
         let config = Arc::clone(self.config);
         let dir = self.data_dir.path().to_owned();
         let level = self.data_dir.level();
@@ -250,11 +239,67 @@ impl<'a> Startup<'a> {
             let disks = Disks::open(config, dir, storage, level, has_run);
             disks.map(|disks| (Listing::of(&disks.stores), Arc::new(disks)))
         });
-        let (disks, raft) = tokio::join!(disks, raft);
+        let (disks, raft) = tokio::join!(disks, self.open_metadata(&identity, formed.start, &gate));
         let (listing, disks) = disks?.context("cannot open the log")?;
         let (raft, group) = raft?;
-        self.peer_port.node.register_raft(raft.quorum());
-        Ok(Opened { identity, raft, disks, listing, joins, founded: group.bootstrapped })
+        let parts = HistoryParts {
+            me: ReplicaId { node: identity.node, storage },
+            cluster,
+            broker_epoch: identity.broker_epoch,
+            dir: self.data_dir.path().to_owned(),
+            marks: self.data_dir.marks().cloned(),
+            damage: self.damage.take(),
+            disks: Arc::clone(&disks),
+            quorum: raft.quorum(),
+            gate,
+            peers: Arc::clone(&self.peer_port.peers),
+        };
+        let history = spawn_blocking(move || History::open(parts)).await?;
+        if history.halt().is_none() {
+            self.peer_port.node.register_history(Arc::clone(&history));
+            self.peer_port.tasks.spawn("marks", Arc::clone(&history).run());
+            self.peer_port.node.register_raft(raft.quorum());
+        }
+        Ok(Opened { identity, raft, disks, listing, history, joins, founded: group.bootstrapped })
+    }
+
+    /// Opens the metadata log, or an empty one in the place of a damaged one.
+    async fn open_metadata(
+        &mut self,
+        identity: &Identity,
+        start: Start,
+        gate: &Arc<Gate>,
+    ) -> Result<(MetadataNode, walrus_raft::Opened)> {
+        // A node that has lost its log must not create a second quorum for its cluster.
+        let start = if own_metadata::has_other_voters(self.data_dir) { Start::Join } else { start };
+        let ring_bytes = self.config.metadata_ring_bytes;
+        let config = RaftConfig {
+            election_timeout_ms: self.config.failover.election_timeout_ms,
+            gate: Arc::clone(gate),
+            ..ring_bytes.map_or_else(RaftConfig::default, RaftConfig::with_ring)
+        };
+        let ours = walrus_raft::Identity { storage: identity.storage, cluster: identity.cluster };
+        let dir = self.data_dir.raft_meta();
+        let transport: Arc<dyn Transport> = Arc::<Peers>::clone(&self.peer_port.peers);
+        let open = || {
+            let disk = Arc::clone(&self.disk);
+            MetadataNode::open(
+                disk,
+                &dir,
+                ours,
+                start.clone(),
+                Arc::clone(&transport),
+                config.clone(),
+            )
+        };
+        match open().await {
+            Err(why @ OpenError::SetBack) => Err(own_metadata::refusal(self.data_dir, &why)),
+            Err(why) if why.is_damage() => {
+                self.damage = Some(own_metadata::set_aside(&self.disk, self.data_dir, &why)?);
+                Ok(open().await?)
+            }
+            opened => Ok(opened?),
+        }
     }
 
     /// Registers in the cluster. From then on the node receives requests.
@@ -269,13 +314,14 @@ impl<'a> Startup<'a> {
         let joining = Box::pin(bootstrap::keep_joining(&opened.raft, &peers, &named, &me));
         tokio::select! {
             biased;
+            halt = opened.history.halted() => after_halt(halt),
             registration = Box::pin(self.register_node(opened, clock)) => registration,
             () = joining, if is_new => unreachable!("it asks until it is dropped"),
         }
     }
 
     async fn register_node(&mut self, opened: &Opened, clock: Clock) -> Result<Registration> {
-        let Opened { identity, raft, .. } = opened;
+        let Opened { identity, raft, history, .. } = opened;
         if let Err(why) = &self.peer_port.door
             && raft.quorum().members().len() > 1
         {
@@ -296,8 +342,14 @@ impl<'a> Startup<'a> {
             at: clock.now(),
         };
         self.health.starting("registering with the controller, which needs the metadata quorum");
-        let waiting = |why: &str| self.health.starting(&format!("waiting for the cluster: {why}"));
-        let registering = register(raft, &self.peer_port.peers, new, waiting);
+        let waiting = |why: &str| {
+            let why = unproven_reason(history).unwrap_or_else(|| why.to_owned());
+            self.health.starting(&format!("waiting for the cluster: {why}"));
+        };
+        let registering = async {
+            until_proven(raft, &self.peer_port.peers, history, waiting).await?;
+            register(raft, &self.peer_port.peers, new, waiting).await
+        };
         // In parallel, so that they share a flush.
         let both = async {
             Ok(tokio::join!(
@@ -317,6 +369,12 @@ impl<'a> Startup<'a> {
                 self.data_dir.count_on_from(known)?;
                 return Ok(Registration::NeedsNewEpoch);
             }
+            Err(RegisterError::Refused {
+                refusal: RegisterRefusal::StaleBrokerEpoch { known, .. },
+            }) if self.data_dir.may_have_had_marks() => {
+                history.set_outdated(known);
+                return after_halt(history.halted().await);
+            }
             Err(why) => return Err(why.into()),
         };
         raft.applied(index).await?;
@@ -331,11 +389,20 @@ impl<'a> Startup<'a> {
             self.data_dir.require(level)?;
             return Ok(Registration::NeedsNewEpoch);
         }
-        opened
-            .disks
-            .count_losses(raft, ReplicaId { node: identity.node, storage: identity.storage })
-            .await?;
-        Ok(Registration::Done)
+        opened.prepare_replicas().await
+    }
+}
+
+fn after_halt(halt: Halt) -> Result<Registration> {
+    match halt {
+        Halt::Restart(_) => Ok(Registration::NeedsNewEpoch),
+        Halt::Failed(why) => bail!("{why}"),
+        Halt::Twin(twin) => bail!(
+            "this data directory is a copy of that of {twin}, which runs: two processes must not be \
+             the same node\n  next: to add a node, start it with an empty --data-dir and another \
+             --node-id; to move {}, stop it first",
+            twin.node
+        ),
     }
 }
 
@@ -357,11 +424,28 @@ fn replaces(raft: &MetadataNode, me: &Identity) -> bool {
 }
 
 impl Opened {
+    /// The last step of the start. It comes before the node answers any fence (M21).
+    async fn prepare_replicas(&self) -> Result<Registration> {
+        let me = ReplicaId { node: self.identity.node, storage: self.identity.storage };
+        self.disks.count_losses(&self.raft, me).await?;
+        if self.history.has_new_doubt() {
+            return after_halt(self.history.halted().await);
+        }
+        if self.history.doubt().records && !planted::is("set-back-replica-votes") {
+            let disks = Arc::clone(&self.disks);
+            let metadata = self.raft.state();
+            spawn_blocking(move || disks.distrust_open_segments(&metadata, me)).await??;
+        }
+        self.history.set_registered();
+        Ok(Registration::Done)
+    }
+
     /// Closes metadata and log.
     ///
     /// # Errors
     /// The last bytes of the log were not written.
     pub async fn close(self) -> Result<()> {
+        self.history.close().await;
         self.raft.shutdown().await;
         close_store(self.disks).await
     }

@@ -17,6 +17,9 @@ Examples:
   walrusd recover --data-dir /var/lib/walrus --with n4.json --confirm=3
       Keep node 4 and its replicas too
 
+It also continues with what is intact when the metadata of a single node is damaged or older, and when
+too many voters have disks that went back in time.
+
 Stop all nodes first. If enough voters can still be started, start them instead: then nothing is lost.
 
 Exit status:

@@ -1,8 +1,10 @@
-//! `walrusd recover`: makes a stopped node the only voter of a cluster that has lost its majority.
+//! `walrusd recover`: makes a stopped node the only voter of a cluster that has lost its majority,
+//! or whose metadata is damaged or has gone back in time.
 //! `walrus-metadata` decides, in `recovery.rs`. No segment changes before the next start.
 
 mod bucket;
 mod effects;
+mod own;
 mod plan;
 mod survivor;
 
@@ -21,8 +23,9 @@ use walrus_metadata::{Address, Command, Metadata, NodeState};
 use walrus_storage::disk::Backend;
 use walrus_types::NodeId;
 
-use self::{effects::Disks, plan::Plan, survivor::Survivor};
+use self::{effects::Disks, own::OwnMetadata, plan::Plan, survivor::Survivor};
 use super::{Out, folder::Folder};
+use crate::data_dir::marks::Marks;
 
 const CONNECT_MAX: Duration = Duration::from_secs(2);
 
@@ -33,9 +36,8 @@ const CONNECT_MAX: Duration = Duration::from_secs(2);
 pub fn run(command: &RecoverCommand, config: &Config, out: &mut dyn io::Write) -> Result<()> {
     let folder = Folder::lock(config)?;
     let now = Clock::start().now();
-    let stored =
-        folder.metadata()?.context("this node has no metadata\n  next: use another one")?;
-    let own = Survivor::of(&folder, &stored, now)?;
+    let metadata = OwnMetadata::read(&folder, config, now)?;
+    let own = Survivor::of(&folder, &metadata, now)?;
     let me = own.replica;
     let cluster = own.cluster;
     if let Some(path) = &command.export {
@@ -48,6 +50,7 @@ pub fn run(command: &RecoverCommand, config: &Config, out: &mut dyn io::Write) -
         )?);
     }
     let all = with_others(own, command)?;
+    let OwnMetadata { stored, is_damaged, .. } = metadata;
     let mut old = stored.metadata;
     // Partitions abort what was open at the cut, so no coordinator may commit it.
     if let Some(topic) = old.topic_named(TRANSACTIONS_TOPIC).map(|topic| topic.id) {
@@ -69,7 +72,7 @@ pub fn run(command: &RecoverCommand, config: &Config, out: &mut dyn io::Write) -
     }
     Out { output: command.output, out }.show(&plan)?;
     ensure!(
-        !plan.removed.is_empty(),
+        !plan.removed.is_empty() || all.iter().any(|survivor| !survivor.problems.is_empty()),
         "no node of the cluster is lost, or it is recovered already\n  next: start the nodes"
     );
     runtime.block_on(check_stopped(&old, me.node))?;
@@ -81,7 +84,23 @@ pub fn run(command: &RecoverCommand, config: &Config, out: &mut dyn io::Write) -
     let disk = fs::disk(Backend::Blocking);
     let dir = folder.dir.join("raft_meta");
     let identity = walrus_raft::Identity { storage: me.storage, cluster };
-    runtime.block_on(walrus_raft::recover(disk, &dir, identity, &recovery.metadata))?;
+    if is_damaged {
+        disk.create_dir_all(&dir)?;
+        if let Some(aside) = walrus_raft::set_aside(&disk, &dir)? {
+            writeln!(process::stderr(), "the damaged metadata is kept in {}", aside.display())?;
+        }
+    }
+    runtime.block_on(walrus_raft::recover(
+        disk,
+        &dir,
+        identity,
+        &recovery.metadata,
+        stored.term,
+    ))?;
+    // This comes last: until then the node stays unproven, and the command can be repeated.
+    let last = old.node(me.node).map(|node| node.broker_epoch).unwrap_or_default();
+    Marks::start_over(&folder.dir, me, cluster, last)
+        .context("cannot write the marks of the node")?;
     let next =
         "start it, then any other survivors as they are, then new nodes empty and with --join";
     Ok(writeln!(process::stderr(), "{} is recovered\n  next: {next}", me.node)?)

@@ -124,8 +124,16 @@ fn warnings(old: &Metadata, all: &[Survivor], recovery: &Recovery) -> Vec<String
             "the upgrade to feature level {newest} is finished: all nodes need this walrusd"
         ));
     }
+    if !all[0].problems.is_empty() {
+        warnings.push(
+            "check users, ACLs and configs afterwards; the next start moves records that this \
+             metadata does not know to the quarantine"
+                .to_owned(),
+        );
+    }
     for survivor in all {
         let node = survivor.replica.node;
+        warnings.extend(survivor.problems.iter().map(|problem| format!("{node}: {problem}")));
         warnings.extend(survivor.damaged.iter().map(|why| format!("not used on {node}: {why}")));
     }
     warnings
@@ -136,7 +144,8 @@ impl fmt::Display for Plan {
         let names =
             |all: &[NodeId]| all.iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ");
         writeln!(f, "survivors         {}", names(&self.survivors))?;
-        writeln!(f, "removed for good  {}", names(&self.removed))?;
+        let removed = if self.removed.is_empty() { "none".into() } else { names(&self.removed) };
+        writeln!(f, "removed for good  {removed}")?;
         writeln!(f, "metadata version  {}\n", self.metadata_version)?;
         let width = self.topics.keys().map(String::len).fold(5, usize::max);
         writeln!(f, "{:width$}  PARTITIONS  OFFSETS KEPT  ONLY IN BUCKET  LOST AT LEAST", "TOPIC")?;

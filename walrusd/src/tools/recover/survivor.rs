@@ -6,9 +6,9 @@ use anyhow::{Context as _, Result};
 use serde::{Deserialize, Serialize};
 use walrus_host::fs;
 use walrus_metadata::SealedAt;
-use walrus_raft::Stored;
 use walrus_types::{ClusterId, ReplicaId, SegmentId, TimestampMs};
 
+use super::own::OwnMetadata;
 use crate::tools::{
     Progress,
     folder::{Folder, segments_on_disk},
@@ -23,10 +23,13 @@ pub(super) struct Survivor {
     pub(super) segments: Vec<(SegmentId, SealedAt)>,
     /// Why other segments do not count.
     pub(super) damaged: Vec<String>,
+    /// Why it cannot start with its metadata by itself.
+    #[serde(default)]
+    pub(super) problems: Vec<String>,
 }
 
 impl Survivor {
-    pub(super) fn of(folder: &Folder, stored: &Stored, now: TimestampMs) -> Result<Self> {
+    pub(super) fn of(folder: &Folder, own: &OwnMetadata, now: TimestampMs) -> Result<Self> {
         // What a killed node has left in the page cache counts, so it must be durable.
         for dir in folder.disks()?.into_iter().flatten().flat_map(<[_; 2]>::from) {
             fs::sync_file_system(&dir).context("cannot flush the disk")?;
@@ -54,9 +57,10 @@ impl Survivor {
         Ok(Self {
             cluster: identity.cluster_id.context("this node has never joined a cluster")?,
             replica: ReplicaId { node: identity.node_id, storage: identity.storage_id },
-            last_entry: (stored.term, stored.metadata.applied()),
+            last_entry: own.last_entry,
             segments,
             damaged,
+            problems: own.problems.clone(),
         })
     }
 
