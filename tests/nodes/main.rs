@@ -49,6 +49,7 @@ mod rolls;
 mod scrub;
 mod secured;
 mod segments;
+mod set_back;
 mod several_disks;
 mod signals;
 mod stale_metadata;

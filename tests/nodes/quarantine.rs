@@ -109,6 +109,10 @@ fn with_older_metadata(
     ensure!(cluster.node_mut(1).terminate()?.success());
     fs::remove_dir_all(&metadata)?;
     fs::rename(&backup, &metadata)?;
+    // With its marks, the node would notice the older metadata and ask for `walrusd recover`.
+    for marks in ["node_1/marks", "node_1/user_data/marks"] {
+        fs::remove_file(cluster.node(1).data_dir().join(marks))?;
+    }
     cluster.node_mut(1).restart()
 }
 
