@@ -49,6 +49,8 @@ pub(crate) struct Node {
     plan: ClusterPlan,
     life: RefCell<Option<Life>>,
     last_error: RefCell<Option<String>>,
+    /// Why it was unproven at a start, if it ever was. Its processes write this.
+    doubt: Arc<Mutex<Option<String>>>,
     is_retired: Cell<bool>,
     holds: Rc<()>,
     pauses: Cell<u32>,
@@ -98,6 +100,7 @@ impl Node {
             plan,
             life: RefCell::default(),
             last_error: RefCell::default(),
+            doubt: Arc::default(),
             is_retired: Cell::new(false),
             holds: Rc::default(),
             pauses: Cell::new(0),
@@ -129,6 +132,10 @@ impl Node {
     /// The error with which its last process has ended.
     pub(crate) fn last_error(&self) -> Option<String> {
         self.last_error.borrow().clone()
+    }
+
+    pub(crate) fn doubt(&self) -> Option<String> {
+        self.doubt.lock().clone()
     }
 
     pub(crate) fn is_retired(&self) -> bool {
@@ -270,7 +277,7 @@ impl Node {
         }
         let mut arguments: Vec<String> = arguments.into_iter().map(str::to_owned).collect();
         arguments.extend(self.flags.borrow().iter().cloned());
-        Launch { arguments, plan: self.plan.clone() }
+        Launch { arguments, plan: self.plan.clone(), doubt: Arc::clone(&self.doubt) }
     }
 }
 
@@ -290,6 +297,7 @@ impl Drop for Paused {
 struct Launch {
     arguments: Vec<String>,
     plan: ClusterPlan,
+    doubt: Arc<Mutex<Option<String>>>,
 }
 
 impl Launch {
@@ -306,7 +314,13 @@ impl Launch {
     fn serve(&self, inside: Arc<Mutex<Inside>>) -> anyhow::Result<()> {
         let config = Arc::new(self.config()?);
         let runtime = walrus_host::runtime().worker_threads(self.plan.workers).build()?;
+        let noted = Arc::clone(&self.doubt);
         let show = move |operator: &Arc<Operator>| {
+            // A node that gets a doubt restarts, so none escapes this.
+            let doubt = operator.broker.history.doubt();
+            if doubt.is_any() {
+                *noted.lock() = Some(doubt.why);
+            }
             inside.lock().operator = Some((Handle::current(), Arc::downgrade(operator)));
         };
         let ended = runtime.block_on(walrusd::server::live(config, show));

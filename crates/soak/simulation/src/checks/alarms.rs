@@ -13,6 +13,11 @@ pub(crate) async fn finish(run: &Run) -> Result<(), Failure> {
     if run.was_damaged() || LOSSES.iter().any(|event| run.has_happened(event)) {
         return Ok(());
     }
+    for node in run.cluster.nodes() {
+        if let Some(why) = node.doubt() {
+            return Err(Rule::NoFalseAlarm.broken(format!("{} was unproven: {why}", node.id)));
+        }
+    }
     let attempt = async || quarantine::entries(&run.cluster).await;
     let entries = eventually(run, Rule::Recovery, "the quarantine is listed", attempt).await?;
     if let Some((node, entry)) = entries.first() {
