@@ -264,6 +264,7 @@ fn the_directories_of_a_single_node_are_witnesses_for_each_other() -> Result<()>
 enum Damage {
     /// One bit of these bytes, in the file that has them.
     Flipped(&'static str),
+    FlippedAt(usize),
     Truncated,
     Deleted,
 }
@@ -271,9 +272,14 @@ enum Damage {
 fn damage(path: &Path, how: Damage) -> Result<()> {
     match how {
         Damage::Flipped(within) => {
-            let mut bytes = fs::read(path)?;
+            let bytes = fs::read(path)?;
             let at = bytes.windows(within.len()).position(|window| window == within.as_bytes());
-            bytes[at.with_context(|| format!("{path:?} lacks {within}"))?] ^= 1;
+            let at = at.with_context(|| format!("{path:?} lacks {within}"))?;
+            damage(path, Damage::FlippedAt(at))?;
+        }
+        Damage::FlippedAt(at) => {
+            let mut bytes = fs::read(path)?;
+            bytes[at] ^= 1;
             fs::write(path, bytes)?;
         }
         Damage::Truncated => fs::File::options().write(true).open(path)?.set_len(10)?,
@@ -317,6 +323,8 @@ fn a_single_node_with_damaged_or_older_metadata_names_a_command_that_works() -> 
     // Without damage, the older copy is put back.
     for (fault, survives) in [
         (Some((RING, Damage::Flipped("unlucky"))), true),
+        (Some((RING, Damage::FlippedAt(17))), true),
+        (Some((RING, Damage::FlippedAt(2000))), true),
         (Some((RING, Damage::Truncated)), false),
         (Some(("raft_meta", Damage::Deleted)), false),
         (None, true),

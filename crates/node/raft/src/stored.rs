@@ -60,9 +60,8 @@ impl Stored {
     /// # Errors
     /// The directory cannot be listed, or this program cannot decode what is intact.
     pub fn salvage(disk: &UntouchedDisk, dir: &Path) -> Result<Self, OpenError> {
-        let disk: Arc<dyn Disk> = Arc::new(disk.clone());
-        let mut stored = Self::of(Snapshots::new(Arc::clone(&disk), dir).newest_intact()?)?;
-        let mut entries = log::salvage(&disk, &dir.join(WAL_FOLDER));
+        let mut stored = Self::of(Snapshots::new(Arc::new(disk.clone()), dir).newest_intact()?)?;
+        let mut entries = log::salvage(disk, &dir.join(WAL_FOLDER));
         for (index, entry) in entries.split_off(&(stored.metadata.applied() + 1)) {
             let applied = stored.metadata.applied();
             let missing = index - applied - 1;

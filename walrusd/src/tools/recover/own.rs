@@ -65,6 +65,10 @@ impl OwnMetadata {
                 problems.push(format!("its metadata is read from {}", aside.display()));
             }
         }
+        if stored.metadata.applied() == 0 {
+            let all = "none of its metadata is left: all topics, users, ACLs and configs are lost";
+            problems.push(all.to_owned());
+        }
         let mut last_entry = (stored.term, stored.metadata.applied());
         if let Some(gaps) = stored.gaps {
             last_entry = gaps.after;
