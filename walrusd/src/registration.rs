@@ -1,6 +1,8 @@
 //! Registers the node in its cluster, with its broker epoch and its addresses. Before that it
 //! receives no requests.
 
+use std::{convert::Infallible, time::Duration};
+
 use tracing::info;
 use walrus_admin_api::LastResort;
 use walrus_broker::{Identity, history::History, peer::Peers};
@@ -12,6 +14,9 @@ use walrus_operator::unproven;
 use walrus_raft::{MetadataNode, ProposeError};
 
 use crate::bootstrap::{BootstrapError, Patience, REMOVED_NEXT, sent_away};
+
+/// The interval at which a node that waits for its registration looks for unproven nodes.
+const REPORT_EVERY: Duration = Duration::from_millis(200);
 
 /// Why a node cannot register.
 #[derive(Debug, thiserror::Error)]
@@ -54,11 +59,27 @@ fn next_step(refusal: &RegisterRefusal) -> String {
     }
 }
 
-/// Waits until no voter objects to this node's disk, or until its metadata has caught up.
+/// As [`register`], but first waits until this node may use its metadata.
 ///
 /// # Errors
-/// The other nodes reject this one, so it can never catch up.
-pub async fn until_proven(
+/// [`RegisterError`].
+pub async fn register_when_proven(
+    raft: &MetadataNode,
+    peers: &Peers,
+    history: &History,
+    new: Register,
+    waiting: impl Fn(&str),
+) -> Result<u64, RegisterError> {
+    until_proven(raft, peers, history, &waiting).await?;
+    tokio::select! {
+        biased;
+        registered = register(raft, peers, new, &waiting) => registered,
+        never = report_unproven(history, &waiting) => match never {},
+    }
+}
+
+/// Waits until no voter objects to this node's disk, or until its metadata has caught up.
+async fn until_proven(
     raft: &MetadataNode,
     peers: &Peers,
     history: &History,
@@ -73,6 +94,20 @@ pub async fn until_proven(
         patience.wait(&unproven_reason(history).unwrap_or(why)).await;
     }
     Ok(())
+}
+
+/// Tells `waiting` when unproven nodes hold the quorum up, and when that has ended. An attempt to
+/// register takes seconds to fail, and health would be silent about them until then.
+async fn report_unproven(history: &History, waiting: impl Fn(&str)) -> Infallible {
+    let mut reported = None;
+    loop {
+        tokio::time::sleep(REPORT_EVERY).await;
+        let reason = unproven_reason(history);
+        if reason != reported {
+            waiting(reason.as_deref().unwrap_or("the registration needs the metadata quorum"));
+            reported = reason;
+        }
+    }
 }
 
 /// The worst finding about unproven nodes, with its advice.

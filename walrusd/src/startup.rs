@@ -37,7 +37,7 @@ use crate::{
     features,
     listeners::{ListenError, NodeAddresses},
     own_metadata,
-    registration::{RegisterError, publish, register, unproven_reason, until_proven},
+    registration::{RegisterError, publish, register_when_proven, unproven_reason},
     removed,
 };
 
@@ -346,10 +346,7 @@ impl<'a> Startup<'a> {
             let why = unproven_reason(history).unwrap_or_else(|| why.to_owned());
             self.health.starting(&format!("waiting for the cluster: {why}"));
         };
-        let registering = async {
-            until_proven(raft, &self.peer_port.peers, history, waiting).await?;
-            register(raft, &self.peer_port.peers, new, waiting).await
-        };
+        let registering = register_when_proven(raft, &self.peer_port.peers, history, new, waiting);
         // In parallel, so that they share a flush.
         let both = async {
             Ok(tokio::join!(

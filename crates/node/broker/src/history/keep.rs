@@ -66,7 +66,11 @@ impl History {
         }
         for (place, path, found) in &copies {
             if newest.is_set_back(*place, found) {
-                let why = format!("{} is older than its other directories", path.display());
+                let what = match found {
+                    Found::Missing => "lacks the file marks, so it may be older than it was",
+                    Found::Damaged | Found::Intact(..) => "is older than its other directories",
+                };
+                let why = format!("{} {what}", path.display());
                 doubt.add(Doubt::of_records(why));
             }
         }
