@@ -31,7 +31,7 @@ const KEEPS: &str = "storage: { keep-log-files: always, direct-writes: false, \
                      segments: { check-ms: 100 }";
 const BEGINS: &str = "migrating the kept files";
 const ENDS: &str = "migrated the kept files";
-/// Enough for groups whose padding does not have a kept file copied out at once.
+/// Records each second. Version 0.4.0 copies kept files out when their padding fills two files.
 const RATE: u32 = 3_000;
 
 /// The settings of nodes of version 0.4.0, if its program is there.
@@ -99,12 +99,13 @@ fn a_cluster_with_kept_files_is_upgraded_under_load_with_kills_during_the_migrat
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &settings)?;
     let load = Load::with_rate(&cluster.client(), "orders", 3, RATE)?;
+    until_kept(cluster.node(2), 1)?;
     let mut kills_in_time = 0;
     // Node 2 goes back in the middle of its migration, and node 3 after it. Both keep new files.
     for (id, goes_back) in [(2, true), (3, false), (3, true), (1, false), (2, false), (3, false)] {
         let node = cluster.node_mut(id);
         if !kept_files(node).is_empty() || !goes_back {
-            until_kept(node, 3)?;
+            until_kept(node, 2)?;
             if id == 1 {
                 node.kill()?;
             } else {

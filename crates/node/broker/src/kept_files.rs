@@ -10,12 +10,14 @@ use walrus_types::SegmentId;
 
 use crate::Broker;
 
-/// The files that wait for the file of a segment. Does not access the disk.
+/// The files that wait for the file of a segment, each with those segments. Does not access the disk.
 pub fn needed(broker: &Broker) -> Vec<LeftFile> {
     let metadata = broker.metadata();
-    let is_deleted = |id: &SegmentId| is_deleted(&metadata, broker.replica_id(), *id);
     let mut files: Vec<_> = broker.store.each().flat_map(|store| store.left_files()).collect();
-    files.retain(|file| !file.segments.iter().all(is_deleted));
+    for file in &mut files {
+        file.segments.retain(|id| !is_deleted(&metadata, broker.replica_id(), *id));
+    }
+    files.retain(|file| !file.segments.is_empty());
     files
 }
 
