@@ -208,6 +208,28 @@ fn without_a_proven_majority_the_named_command_continues() -> Result<()> {
     check_records(scene.cluster.node(scene.follower), "t", 200)
 }
 
+#[test]
+#[ignore = "has faults: .ci/run runs it"]
+fn a_witness_that_returns_late_reports_the_set_back_and_keeps_what_the_others_lack() -> Result<()> {
+    let folder = folder()?;
+    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+    cluster.wait_until_all_vote()?;
+    cluster.node_mut(3).terminate()?;
+    let snapshot = Snapshot::take(cluster.node(2), own_dir(cluster.node(2)))?;
+    create(cluster.node(1), "later", "2")?;
+    write(cluster.node(1), "later", 0..10)?;
+    sleep(NOTICED_AFTER);
+    cluster.kill([1, 2])?;
+    snapshot.restore()?;
+    // The third node has seen nothing of this, so the two continue without the topic.
+    cluster.restart([2, 3])?;
+    cluster.node_mut(1).restart()?;
+    until_proven(cluster.node(2))?;
+    until_proven(cluster.node(1))?;
+    ensure!(own_dir(cluster.node(1)).join("raft_meta.damaged-1").is_dir(), "its log is not kept");
+    cluster.node(1).admin().until_contains("/v1/cluster/health", "in its quarantine")
+}
+
 fn recover(node: &Node, flags: &[String]) -> Result<String> {
     let mut command = command("walrusd")?;
     process::run(command.args(["recover", "--data-dir"]).arg(node.data_dir()).args(flags))?.text()

@@ -46,14 +46,15 @@ impl Progress {
 /// The default lets everything pass.
 #[derive(Debug, Default)]
 pub struct Gate {
-    /// The log has had this entry, by a record that is kept elsewhere.
-    reached: u64,
     state: watch::Sender<State>,
 }
 
 #[derive(Debug, Default)]
 struct State {
     trust: Trust,
+    /// The log has had this entry as committed, by a record that is kept elsewhere. It says nothing
+    /// about the log of an unproven member.
+    reached: u64,
     /// `None` if this member needs no checks.
     checks: Option<Checks>,
     is_forked: bool,
@@ -78,8 +79,8 @@ struct Checks {
 impl Gate {
     /// For a member that has run before, and whose log has had the entry `reached`.
     pub fn with_checks(reached: u64) -> Self {
-        let state = State { checks: Some(Checks::default()), ..State::default() };
-        Self { reached, state: watch::Sender::new(state) }
+        let state = State { reached, checks: Some(Checks::default()), ..State::default() };
+        Self { state: watch::Sender::new(state) }
     }
 
     /// This member has passed the check of `witness`.
@@ -100,7 +101,10 @@ impl Gate {
 
     /// This member may have forgotten votes or entries.
     pub fn distrust(&self) {
-        self.set_trust(Trust::Unproven);
+        self.state.send_modify(|state| {
+            state.trust = Trust::Unproven;
+            state.reached = 0;
+        });
     }
 
     /// Lets an unproven member catch up. `goal` must come from proven members that meet every majority.
@@ -119,8 +123,8 @@ impl Gate {
         self.state.borrow().is_forked
     }
 
-    pub(crate) const fn reached(&self) -> u64 {
-        self.reached
+    pub(crate) fn reached(&self) -> u64 {
+        self.state.borrow().reached
     }
 
     pub(crate) fn goal(&self) -> Option<Progress> {

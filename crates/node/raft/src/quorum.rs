@@ -56,7 +56,7 @@ impl Quorum {
         }
         if let Request::Append(append) = request
             && self.state().features().allows(Feature::DiskHistory)
-            && self.proposer.log.is_contradicted_by(append)
+            && self.proposer.log.is_contradicted_by(append, self.gate.reached())
         {
             self.gate.set_forked();
             return Some(Response::Failed("it has committed entries that the leader lacks".into()));

@@ -167,7 +167,13 @@ impl History {
     async fn catch_up(self: &Arc<Self>) {
         if self.quorum.has_caught_up().await && !self.has_new_doubt() {
             let history = Arc::clone(self);
-            let saving = spawn_blocking(move || history.settle(|doubt| doubt.metadata = false));
+            let saving = spawn_blocking(move || {
+                history.settle(|marks| {
+                    marks.doubt.metadata = false;
+                    // The quorum may have fewer entries than a log that was set aside.
+                    marks.metadata_index = history.quorum.settled_index();
+                })
+            });
             match saving.await {
                 Ok(Ok(())) => self.set_metadata_proven(),
                 Ok(Err(why)) => {

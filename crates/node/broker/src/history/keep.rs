@@ -219,10 +219,10 @@ impl History {
     }
 
     /// Saves that a part of the doubt has ended, unless new evidence has come meanwhile.
-    pub(super) fn settle(&self, change: impl FnOnce(&mut Doubt)) -> io::Result<()> {
+    pub(super) fn settle(&self, change: impl FnOnce(&mut Marks)) -> io::Result<()> {
         self.save(|marks| {
             if !self.has_new_doubt() {
-                change(&mut marks.doubt);
+                change(marks);
             }
         })
     }

@@ -57,7 +57,8 @@ async fn prove_records(broker: &Arc<Broker>) {
         // Until the node has started over, its witnesses would accuse it again.
         if left.is_empty() && broker.history.doubt().abandoned.is_none() {
             let history = Arc::clone(&broker.history);
-            match spawn_blocking(move || history.settle(|doubt| doubt.records = false)).await {
+            match spawn_blocking(move || history.settle(|marks| marks.doubt.records = false)).await
+            {
                 Ok(Err(why)) => {
                     warn!(%why, "cannot save that the replicas have caught up; will retry");
                 }

@@ -205,10 +205,9 @@ impl Memory {
         kept.map(|kept| kept.entry.log_id()).or(self.purged)
     }
 
-    /// The entry with this index, if the log has it and knows that it is committed.
-    pub(super) fn committed_at(&self, index: u64) -> Option<LogId> {
+    pub(super) fn log_id_at(&self, index: u64) -> Option<LogId> {
         let kept = self.entries.get(self.place(index)?)?;
-        (Some(index) <= self.committed).then(|| kept.entry.log_id())
+        Some(kept.entry.log_id())
     }
 
     /// The index of the newest entry in the log that is committed and durable.

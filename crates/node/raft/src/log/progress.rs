@@ -19,14 +19,23 @@ impl LogStore {
         self.shared.memory.lock().settled_index().unwrap_or(0)
     }
 
-    /// Whether a leader that is not deposed has another entry in the place of a committed one.
-    pub(crate) fn is_contradicted_by(&self, append: &AppendEntriesRequest<TypeConfig>) -> bool {
+    /// Whether a leader that is not deposed has another entry in the place of a committed one. The
+    /// entries up to `reached` are committed too: the log saves its own index only with the next entry.
+    pub(crate) fn is_contradicted_by(
+        &self,
+        append: &AppendEntriesRequest<TypeConfig>,
+        reached: u64,
+    ) -> bool {
         let memory = self.shared.memory.lock();
         if memory.vote().is_some_and(|vote| vote.leader_id > append.vote.leader_id) {
             return false;
         }
+        let committed = memory.committed_index().unwrap_or(0).max(reached);
         let mut theirs =
             append.prev_log_id.into_iter().chain(append.entries.iter().map(Entry::log_id));
-        theirs.any(|log_id| memory.committed_at(log_id.index).is_some_and(|ours| ours != log_id))
+        theirs.any(|log_id| {
+            log_id.index <= committed
+                && memory.log_id_at(log_id.index).is_some_and(|ours| ours != log_id)
+        })
     }
 }
