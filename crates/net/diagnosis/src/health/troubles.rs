@@ -107,7 +107,7 @@ pub fn foreign_principal<'a>(principals: impl IntoIterator<Item = &'a str>) -> O
     let (principal, doubt) = principals.into_iter().find_map(doubted)?;
     let what = format!("an ACL probably applies to nobody: {doubt}");
     let next = format!(
-        "add a rule for each user, and remove those that walrusctl acl list {} shows",
+        "add a rule for each user, and remove those that walrusctl acl list --user={} shows",
         in_shell(principal)
     );
     Some(warning(FindingCode::AclForForeignPrincipal, principal, what).next(next))
