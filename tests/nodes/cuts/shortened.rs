@@ -1,9 +1,12 @@
 //! The open segment of an only replica has lost its last records.
 
-use std::{fs, path::Path};
+use std::{collections::BTreeSet, fs, path::Path};
 
 use anyhow::{Result, ensure};
-use walrus_testing::{process, wait::until};
+use walrus_testing::{
+    process,
+    wait::{eventually, until},
+};
 use walrus_tests::{Cluster, command, files, folder};
 
 use super::{
@@ -97,6 +100,35 @@ fn a_torn_last_batch_is_given_up_alone_and_its_bytes_stay_in_the_quarantine() ->
     expect_keys(&cluster, TOPIC, &[OLD[0], OLD[1], "new"])?;
     ensure!(gaps(&cluster, "t/0")? == [(2, 3)] && is_quarantined(&cluster, 1, OLD[2])?);
     Ok(())
+}
+
+#[test]
+#[ignore = "has faults: .ci/run runs it"]
+fn a_file_that_is_lost_in_a_crash_keeps_the_batches_of_the_write_ahead_log() -> Result<()> {
+    let folder = folder()?;
+    let mut cluster = start(folder.path(), 1, 1, "")?;
+    write_old(&cluster)?;
+    let file = eventually("the file", || file_with(&cluster, 1, OLD[2]))?;
+    // Each checkpoint adds to the record of ends, and then frees the log of earlier batches.
+    let ends = cluster.node(1).data_dir().join("node_1/user_data/ends.1");
+    let writer = Writer::plain(&cluster)?;
+    let mut lengths = BTreeSet::new();
+    eventually("some checkpoints", || {
+        writer.write(TOPIC, "later")?;
+        lengths.insert(fs::metadata(&ends)?.len());
+        ensure!(lengths.len() > 3, "{lengths:?}");
+        Ok(())
+    })?;
+    writer.write(TOPIC, "last")?;
+    cluster.node_mut(1).kill()?;
+    fs::remove_file(file)?;
+    cluster.node_mut(1).restart()?;
+    expect_finding(&cluster, "records_lost", "of t/0 were missing")?;
+    eventually("the last record", || {
+        let (keys, stop) = read_from(&cluster, 0)?;
+        ensure!(stop == Stop::End && keys.last().is_some_and(|key| key == "last"), "{stop:?}");
+        Ok(())
+    })
 }
 
 #[test]

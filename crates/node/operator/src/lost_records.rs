@@ -3,9 +3,10 @@
 //! | records | why they cannot wait |
 //! |---|---|
 //! | missing at the end of an only replica that was open | the partition needs the producer state after them |
+//! | missing inside it, because the write-ahead log had only later ones | the same loss must not depend on the time of the crash |
 //! | damaged in an internal topic | its coordinator loads the whole log |
 //!
-//! Both happen only if every member of the segment runs, and neither they nor the bucket have the
+//! That happens only if every member of the segment runs, and neither they nor the bucket have the
 //! records. The operation is the record of the loss, so its finding outlasts a restart.
 
 use std::{
@@ -44,6 +45,7 @@ const LOST: &str = "records are lost: ";
 #[derive(Debug, Clone)]
 enum Fault {
     Missing(BTreeSet<SegmentKey>),
+    MissingInside(BTreeSet<SegmentKey>),
     Damaged,
 }
 
@@ -132,15 +134,35 @@ async fn faults(broker: &Broker) -> Vec<(TopicPartition, Fault)> {
     }
     let mut faults: Vec<_> =
         missing.into_iter().map(|(id, keys)| (id, Fault::Missing(keys))).collect();
+    if !metadata.features().allows(Feature::DamagedRanges) {
+        return faults;
+    }
     for id in broker.replicas.damaged_partitions() {
         let topic = metadata.topic(id.topic);
         let is_internal = topic.is_some_and(|topic| INTERNAL_TOPICS.contains(&&*topic.name));
-        let is_allowed = metadata.features().allows(Feature::DamagedRanges);
-        if is_internal && is_allowed && !planted::is("damaged-commit-closes-groups") {
+        let with_holes = only_replicas_with_holes(broker, id);
+        if is_internal && !planted::is("damaged-commit-closes-groups") {
             faults.push((id, Fault::Damaged));
+        } else if !with_holes.is_empty() {
+            faults.push((id, Fault::MissingInside(with_holes)));
         }
     }
     faults
+}
+
+/// The segments of a partition whose only damage is what their files have lacked at the start.
+fn only_replicas_with_holes(broker: &Broker, id: TopicPartition) -> BTreeSet<SegmentKey> {
+    let metadata = broker.metadata();
+    let mut keys = BTreeSet::new();
+    for damage in broker.replicas.damage_in(id) {
+        let members = metadata.partition(id).map(|chain| chain.members(damage.key));
+        let is_only = members.is_some_and(|members| members == [broker.replica_id()]);
+        let segment = damage.key.of(id);
+        if is_only && damage.ranges.iter().all(|range| broker.disks.is_hole(segment, range)) {
+            keys.insert(damage.key);
+        }
+    }
+    keys
 }
 
 async fn cut(operator: &Arc<Operator>, id: TopicPartition, fault: &Fault) -> Result<(), ApiError> {
@@ -150,6 +172,11 @@ async fn cut(operator: &Arc<Operator>, id: TopicPartition, fault: &Fault) -> Res
         Fault::Missing(keys) => {
             let found = lost::find(operator, &metadata, id, |key| keys.contains(&key), READ_MAX);
             (found.await?, "missing")
+        }
+        Fault::MissingInside(keys) => {
+            let mut found = damaged::find(operator, &metadata, id, READ_MAX).await?;
+            found.give_up.segments.retain(|lost| keys.contains(&lost.key));
+            (found, "missing")
         }
         Fault::Damaged => (damaged::find(operator, &metadata, id, READ_MAX).await?, "damaged"),
     };

@@ -10,14 +10,17 @@
 //! its last batches. The node stores and serves these segments, but the end that it reports is no
 //! vote (M21).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use tracing::warn;
 use walrus_admin_api::topic::listed;
 use walrus_metadata::{Command, Metadata, Segment as Link, SetReplicas};
 use walrus_raft::MetadataNode;
 use walrus_storage::store::{Loss, Member};
-use walrus_types::{ReplicaId, SegmentId, limits::CHANGES_PER_COMMAND_MAX};
+use walrus_types::{Offset, ReplicaId, SegmentId, limits::CHANGES_PER_COMMAND_MAX};
 
 use super::{DiskError, Disks, list::List, open::failed};
 
@@ -61,6 +64,13 @@ impl Disks {
         }
         self.update(|saved| *saved = list)?;
         self.note_lost_entries(&metadata, me)
+    }
+
+    /// Whether the start has found the file of a segment too short for these offsets, and has written
+    /// later batches from the write-ahead log behind them.
+    pub fn is_hole(&self, id: SegmentId, offsets: &Range<Offset>) -> bool {
+        let holes = self.site.holes.lock();
+        holes.iter().any(|hole| hole.segment == id && (hole.from..hole.to) == *offsets)
     }
 
     /// The text of an event about records that no other node can bring back, if some may be lost.

@@ -29,7 +29,7 @@ use walrus_config::Config;
 use walrus_host::fs::File;
 use walrus_storage::{
     segment::StoreFailed,
-    store::{Member, Store, StoreConfig, Stores},
+    store::{Damage, Member, Store, StoreConfig, Stores},
 };
 
 use self::list::List;
@@ -72,6 +72,8 @@ struct Site {
     is_allowed: bool,
     /// Whether the node has registered before, so that its listed disks must have their logs.
     has_run: bool,
+    /// What files have lacked before their batches in the write-ahead log, when a disk was opened.
+    holes: Mutex<Vec<Damage>>,
 }
 
 #[derive(Debug)]

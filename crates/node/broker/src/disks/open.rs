@@ -20,7 +20,7 @@ use walrus_host::{
 use walrus_metadata::{Feature, FeatureLevel};
 use walrus_storage::{
     disk::{Backend, Disk, FaultyDisk},
-    store::{Member, Store, StoreConfig, StoreOpened, Stores, WAL_FOLDER},
+    store::{Damage, Member, Store, StoreConfig, StoreOpened, Stores, WAL_FOLDER},
     wal::WalConfig,
 };
 use walrus_types::StorageId;
@@ -80,7 +80,7 @@ impl Disks {
         let is_new = |path: &PathBuf| list.find(path).is_none() && !list.removed.contains(path);
         let new: BTreeSet<_> = named.into_iter().filter(is_new).collect();
         let settings = share(store_settings(&config.storage), list.disks.len() + new.len());
-        let site = Site { config, dir, settings, is_allowed, has_run };
+        let site = Site { config, dir, settings, is_allowed, has_run, holes: Mutex::default() };
         let entries = list.disks.clone();
         let list = Mutex::new(list);
         let (first, further) = thread::scope(|threads| {
@@ -293,6 +293,8 @@ impl Site {
             Store::open_apart(device(&self.config, entry.number), &own, &wal, self.settings);
         let (store, opened) = opened.map_err(|why| DiskError(why.to_string()))?;
         log_opened(&entry.path, &opened);
+        let is_hole = |damage: &&Damage| damage.why == FILE_TOO_SHORT;
+        self.holes.lock().extend(opened.damage.iter().filter(is_hole).cloned());
         store.erase_wal();
         Ok((store, opened.wal.backend))
     }
@@ -355,6 +357,9 @@ pub fn store_settings(config: &StorageConfig) -> StoreConfig {
         ..others
     }
 }
+
+/// The [`Damage::why`] of batches that a file has lost before those in the write-ahead log.
+const FILE_TOO_SHORT: &str = "the segment's file is shorter than the part that was flushed";
 
 fn log_opened(disk: &Path, opened: &StoreOpened) {
     info!(
