@@ -115,8 +115,13 @@ impl Disk for Mounts {
         if !to.parent().is_some_and(|dir| access.disk.contains(dir)) {
             return Err(io::Error::from_raw_os_error(libc::ENOENT));
         }
-        access.disk.rename(from, to)?;
-        access.drive.unreadable(|sectors| sectors.renamed(from, to));
+        if access.disk.list(from).is_err() {
+            return rename_file(&access, from, to);
+        }
+        rename_directory(&access, from, to)?;
+        // Directories are durable at once, so their files have to follow them.
+        access.disk.sync_names_below(from);
+        access.disk.sync_names_below(to);
         Ok(())
     }
 
@@ -183,6 +188,24 @@ impl Disk for Mounts {
         }
         Ok(Box::new(writer))
     }
+}
+
+fn rename_file(access: &Access, from: &Path, to: &Path) -> io::Result<()> {
+    access.disk.rename(from, to)?;
+    access.drive.unreadable(|sectors| sectors.renamed(from, to));
+    Ok(())
+}
+
+fn rename_directory(access: &Access, from: &Path, to: &Path) -> io::Result<()> {
+    access.disk.create_dir_all(to)?;
+    for DirEntry { name, is_dir } in access.disk.list(from)? {
+        if is_dir {
+            rename_directory(access, &from.join(&name), &to.join(&name))?;
+        } else {
+            rename_file(access, &from.join(&name), &to.join(&name))?;
+        }
+    }
+    access.disk.remove_dir_all(from)
 }
 
 impl fmt::Debug for Mounts {

@@ -189,3 +189,15 @@ fn a_drive_that_is_set_back_has_the_files_of_its_snapshot() {
     });
     assert_eq!(found.unwrap(), (1, b"older".to_vec()));
 }
+
+#[test]
+fn a_directory_is_renamed_with_all_its_files() {
+    let found = simulate(1, |world| {
+        let machine = machine(world);
+        root(&machine).overwrite(Path::new("/old/inner/file"), 0, b"1").unwrap();
+        run(&machine, || disk().rename(Path::new("/old"), Path::new("/new")).unwrap());
+        machine.cut_power();
+        root(&machine).files()
+    });
+    assert_eq!(found.unwrap(), [(PathBuf::from("/new/inner/file"), 1)]);
+}
