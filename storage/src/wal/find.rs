@@ -3,6 +3,7 @@
 //! A file that does not belong there is an error that names it. `recover.rs` reads the groups.
 
 use std::{
+    collections::BTreeMap,
     io,
     path::{Path, PathBuf},
     sync::Arc,
@@ -23,6 +24,8 @@ pub(crate) struct Ring {
     pub(crate) paths: Vec<PathBuf>,
     /// Files whose header is damaged. It can be rebuilt from the others.
     pub(crate) headers_damaged: Vec<u32>,
+    /// Files that have lost their end, with their lengths. The missing part reads as zeros.
+    pub(crate) shortened: BTreeMap<u32, u64>,
 }
 
 impl Ring {
@@ -31,9 +34,12 @@ impl Ring {
         &self.paths[self.shape.file_of(turn) as usize]
     }
 
-    /// Whether the file of `turn` is missing although it was created. Files are created in the order
-    /// of their numbers, and all before the second pass over the ring.
+    /// Whether the file of `turn` is too short, or missing although it was created. Files are created
+    /// in the order of their numbers, and all before the second pass over the ring.
     pub(crate) fn has_lost_file_of(&self, turn: u64) -> bool {
+        if self.shortened.contains_key(&self.shape.file_of(turn)) {
+            return true;
+        }
         let index = self.shape.file_of(turn) as usize;
         let is_later_pass = turn >= u64::from(self.shape.files);
         let has_later_file = self.files[index..].iter().any(Option::is_some);
@@ -88,6 +94,7 @@ pub(crate) fn find(disk: &dyn Disk, dir: &Path) -> Result<Option<Ring>, WalOpenE
         files: (0..shape.files).map(|_| None).collect(),
         paths: (0..shape.files).map(|index| path_of(dir, index)).collect(),
         headers_damaged: Vec::new(),
+        shortened: BTreeMap::new(),
     };
     for candidate in found {
         add(&mut ring, dir, candidate)?;
@@ -113,11 +120,8 @@ fn examine(disk: &dyn Disk, dir: &Path, index: u32) -> Result<Candidate, WalOpen
         FileHeader::Newer(found) => {
             return Err(WalOpenError::Version { path, found, supported: VERSION });
         }
-        FileHeader::Damaged => None,
-        FileHeader::Foreign => {
-            let why = "it does not begin with the expected bytes".to_owned();
-            return Err(WalOpenError::NotOurs { path, why });
-        }
+        // The name and the other files say that it is ours, whichever bytes of the header are hit.
+        FileHeader::Damaged | FileHeader::Foreign => None,
     };
     Ok(Candidate { index, file, bytes, shape })
 }
@@ -138,7 +142,10 @@ fn add(ring: &mut Ring, dir: &Path, candidate: Candidate) -> Result<(), WalOpenE
         Some(_) => {}
         None => ring.headers_damaged.push(index),
     }
-    if bytes != ring.shape.file_bytes {
+    if bytes < ring.shape.file_bytes {
+        ring.shortened.insert(index, bytes);
+    }
+    if bytes > ring.shape.file_bytes {
         let expected = ring.shape.file_bytes;
         return Err(WalOpenError::FileBytes { path, found: bytes, expected });
     }

@@ -139,9 +139,23 @@ fn begin(disk: &dyn Disk, dir: &Path, config: &WalConfig) -> Result<Recovered, W
     })
 }
 
-/// Creates files that are missing between others, and repairs damaged headers. Returns the number
-/// of files.
+/// Gives a file that was truncated its length again, with zeros.
+fn extend(disk: &dyn Disk, path: &Path, from: u64, to: u64) -> std::io::Result<()> {
+    let file = disk.open(path, OpenMode::ReadWrite)?;
+    file.set_len_bytes(to)?;
+    file.sync()?;
+    disk.zero(path, from.next_multiple_of(ALIGN_BYTES as u64), to)
+}
+
+/// Creates files that are missing between others, extends short ones, and repairs damaged headers.
+/// Returns the number of files.
 fn mend(disk: &dyn Disk, dir: &Path, ring: &Ring) -> Result<u32, WalOpenError> {
+    for (index, bytes) in &ring.shortened {
+        let path = path_of(dir, *index);
+        let file = path.display();
+        tracing::warn!(%file, bytes, "a write-ahead log file was too short: filled it with zeros");
+        extend(disk, &path, *bytes, ring.shape.file_bytes).map_err(failed("extending", &path))?;
+    }
     for index in &ring.headers_damaged {
         let path = path_of(dir, *index);
         let file = path.display();

@@ -46,16 +46,20 @@ fn a_newer_version_is_refused_by_number() {
 }
 
 #[test]
-fn a_foreign_file_is_refused_by_name() {
-    refused(
-        |files| files[2][0..8].fill(b'x'),
-        &["0002.wal", "does not begin with the expected bytes", "move it away"],
-    );
+fn a_file_that_is_too_long_is_refused_with_both_lengths() {
+    refused(|files| files[1].resize(40_000, 0), &["0001.wal", "40000", "32768"]);
 }
 
 #[test]
-fn a_file_that_was_cut_is_refused_with_both_lengths() {
-    refused(|files| files[1].truncate(20_000), &["0001.wal", "20000", "32768"]);
+fn a_truncation_of_the_newest_file_is_reported_and_keeps_the_groups_before_it() {
+    let whole = opened(|_| {});
+    let lsn = Lsn(whole.next.0 - 2);
+    let found = opened(|files| {
+        let (file, at) = place_of(files, lsn);
+        files[file].truncate(at + 10);
+    });
+    assert_eq!(found.next, lsn);
+    assert!(found.damage.iter().any(|damage| damage.entries_lost.is_none()), "{found:?}");
 }
 
 #[test]
@@ -72,8 +76,10 @@ fn a_renamed_file_is_refused() {
 #[test]
 fn a_damaged_file_header_is_repaired_from_the_others() {
     let whole = opened(|_| {});
-    let mended = opened(|files| files[0][100] ^= 1);
-    assert_eq!((mended.entries, mended.damage.len()), (whole.entries, 0));
+    for at in [0, 100] {
+        let mended = opened(|files| files[0][at] ^= 1);
+        assert_eq!((mended.entries, mended.damage.len()), (whole.entries, 0), "byte {at}");
+    }
 }
 
 #[test]
