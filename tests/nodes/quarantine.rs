@@ -110,9 +110,7 @@ fn with_older_metadata(
     fs::remove_dir_all(&metadata)?;
     fs::rename(&backup, &metadata)?;
     // With its marks, the node would notice the older metadata and ask for `walrusd recover`.
-    for marks in ["node_1/marks", "node_1/user_data/marks"] {
-        fs::remove_file(cluster.node(1).data_dir().join(marks))?;
-    }
+    process::run(Command::new("find").arg(folder).args(["-name", "marks", "-delete"]))?.text()?;
     cluster.node_mut(1).restart()
 }
 
@@ -201,7 +199,7 @@ fn the_quarantine_leaves_a_disk_that_drains_and_goes_with_its_records() -> Resul
     ctl(&cluster, &format!("disk remove 1 {} --yes", second.display()))?;
     ensure!(ctl(&cluster, "quarantine inspect deleted")?.to_string().contains("secret of deleted"));
 
-    ctl(&cluster, "topic delete deleted --confirm=deleted")?;
+    ctl(&cluster, "topic delete deleted --yes")?;
     until_reasons(&cluster, &["unknown_segment"])?;
     write(&cluster, "trimmed", &["takes the offset"])?;
     ctl(&cluster, "topic delete-records trimmed --before latest --yes")?;
@@ -230,7 +228,7 @@ fn deletions_while_a_node_is_down_leave_nothing() -> Result<()> {
         files_with(&dir, "a secret").is_ok_and(|files| files.iter().filter(is_log).count() == 2)
     })?;
     cluster.node_mut(3).kill()?;
-    eventually("the deletion", || ctl(&cluster, "topic delete deleted --confirm=deleted"))?;
+    eventually("the deletion", || ctl(&cluster, "topic delete deleted --yes"))?;
     eventually("the trim", || ctl(&cluster, "topic delete-records trimmed --before latest --yes"))?;
     cluster.node_mut(3).restart()?;
     until_erased(&dir, "a secret")?;
