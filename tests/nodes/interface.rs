@@ -23,7 +23,8 @@ fn run(name: &str, args: &[&str]) -> Result<String> {
 /// The words of a text, as names of flags, settings and variables are written.
 fn words(text: &str) -> Names {
     let is_between_words = |c: char| !(c.is_ascii_alphanumeric() || "-_.".contains(c));
-    text.split(is_between_words).map(str::to_owned).collect()
+    // A name may end a sentence.
+    text.split(is_between_words).map(|word| word.trim_end_matches('.').to_owned()).collect()
 }
 
 /// The names that any released version has in one part of its interface.

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use aws_lc_rs::digest::{SHA256, digest};
 use rdkafka::{
     Message as _,
-    message::{BorrowedMessage, Headers as _},
+    message::{Headers as _, OwnedMessage},
 };
 use serde_json::{Value, json};
 use walrus_testing::wait::eventually;
@@ -56,8 +56,11 @@ fn compare_topic(cluster: &Cluster, topic: &str, partitions: &BTreeMap<i32, &Val
         ensure!(is_as_before, "{topic}/{partition} goes from {low} to {high}");
     }
 
-    let mut records =
-        reading::committed_as(&cluster.client(), topic, partitions.len().try_into()?, Record::of)?;
+    // The messages are converted afterwards, because the time for reading them is limited.
+    let count = partitions.len().try_into()?;
+    let messages =
+        reading::committed_as(&cluster.client(), topic, count, |message| message.detach())?;
+    let mut records: Vec<Record> = messages.iter().map(Record::of).collect();
     if topic == COMPACTED {
         records.retain(|record| !record.is_tombstone);
     }
@@ -90,7 +93,7 @@ struct Record {
 }
 
 impl Record {
-    fn of(message: &BorrowedMessage<'_>) -> Self {
+    fn of(message: &OwnedMessage) -> Self {
         let mut headers = Vec::new();
         for header in message.headers().into_iter().flat_map(|headers| headers.iter()) {
             headers.push(format!("('{}', {})", header.key, python_bytes(header.value)));
@@ -123,6 +126,10 @@ impl Record {
 /// Bytes as Python's `repr` prints them.
 fn python_bytes(bytes: Option<&[u8]>) -> String {
     let Some(bytes) = bytes else { return "None".to_owned() };
+    // The kept files have 72 MB of digits, which take long to escape one by one.
+    if bytes.iter().all(u8::is_ascii_digit) {
+        return format!("b'{}'", String::from_utf8_lossy(bytes));
+    }
     let quote = if bytes.contains(&b'\'') && !bytes.contains(&b'"') { b'"' } else { b'\'' };
     let mut escaped = String::new();
     for byte in bytes {

@@ -12,7 +12,7 @@ use super::{Data, in_own_network, prints};
 /// The metadata of `cuts` names its bucket by a path in this directory.
 const CUTS_DIRECTORY: &str = "/tmp/walrus-level4";
 
-/// Unpacks data whose description has other names for its fields than those of the older data.
+/// Unpacks data whose description has other names for its fields than the other descriptions.
 fn unpack(name: &str, nodes: u64) -> Result<Data> {
     let mut data = Data::unpack(V0_4, name)?;
     let groups = data.description.get("offsets").cloned().unwrap_or_else(|| json!({}));
