@@ -84,8 +84,12 @@ impl Judge<'_> {
             .collect();
         let reuser = later.iter().position(|other| other.offset <= record.offset);
         let mut evidence = self.model.evidence;
-        let mut behind = later[..reuser.unwrap_or(later.len())].iter();
-        if is_quarantined || behind.any(|other| !self.model.may_lose(other)) {
+        let shows_gap = |other: &&&Written| {
+            self.model.is_older_than_damage(other)
+                && !self.model.may_lose(other)
+                && is_among(&self.shown.uncommitted, other)
+        };
+        if is_quarantined || later.iter().any(shows_gap) {
             evidence = evidence.max(Evidence::OfLoss);
         }
         if evidence == Evidence::Nothing {

@@ -20,6 +20,9 @@ use crate::{
     scenes::ledger::Written,
 };
 
+/// A write that was drafted this long before a strike may still be on its way.
+pub(super) const IN_FLIGHT: Duration = Duration::from_secs(1);
+
 /// What the damage has left of the knowledge that records have existed.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Evidence {
@@ -34,6 +37,7 @@ pub(super) enum Evidence {
 
 /// One strike, as it has turned out.
 pub(super) struct Blow<'a> {
+    pub(super) at: Duration,
     pub(super) node: NodeId,
     pub(super) damage: FileDamage,
     pub(super) is_running: bool,
@@ -49,6 +53,7 @@ pub(super) struct Blow<'a> {
 #[derive(Debug, Default)]
 pub(super) struct Model {
     pub(super) evidence: Evidence,
+    first_blow_at: Option<Duration>,
     harmed_nodes: BTreeSet<NodeId>,
     /// Only one node is harmed, and the topic has other replicas.
     has_spared_a_replica: bool,
@@ -74,6 +79,7 @@ impl Model {
         let offsets: Vec<_> = doomed.iter().map(|mark| mark.offset).collect();
         tracing::info!(node = %blow.node, ?offsets, "these offsets have no intact copy any more");
         self.doomed.extend(doomed);
+        self.first_blow_at.get_or_insert(blow.at);
         self.harmed_nodes.insert(blow.node);
         self.has_spared_a_replica = self.harmed_nodes.len() == 1 && blow.replicas > 1;
         self.evidence = self.evidence.min(self.evidence_after(blow));
@@ -113,6 +119,10 @@ impl Model {
 
     pub(super) fn leak(&mut self, time: Range<Duration>) {
         self.leaks.push(time);
+    }
+
+    pub(super) fn is_older_than_damage(&self, record: &Written) -> bool {
+        self.first_blow_at.is_none_or(|at| record.drafted_at + IN_FLIGHT < at)
     }
 
     pub(super) fn may_lose(&self, record: &Written) -> bool {

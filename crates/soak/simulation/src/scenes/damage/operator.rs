@@ -114,12 +114,16 @@ impl<'a> Operator<'a> {
         }
         tracing::info!(?remedy, "the operator runs what a finding names");
         let result = remedy.apply(site).await;
+        let line = format!("{remedy:?}: {result:?}");
+        if result.is_err() && self.seen.borrow().commands.last() == Some(&line) {
+            return Err(Rule::Healing.broken("the command that a finding names is rejected twice"));
+        }
         if *remedy == Remedy::Recover && result.is_ok() {
             self.seen.borrow_mut().is_recovered = true;
             self.may_lack_topic.set(true);
         }
         site.run.count(&format!("damage: commands `{}`", remedy.name()), 1);
-        self.seen.borrow_mut().commands.push(format!("{remedy:?}: {result:?}"));
+        self.seen.borrow_mut().commands.push(line);
         Ok(())
     }
 

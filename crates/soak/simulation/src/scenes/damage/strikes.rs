@@ -1,13 +1,13 @@
 //! Plays the strikes of a plan, and shows each to the model.
 
-use std::{cell::RefCell, collections::BTreeMap, rc::Rc, sync::Arc, time::Duration};
+use std::{cell::RefCell, collections::BTreeMap, rc::Rc, sync::Arc};
 
 use futures::future::join;
 use walrus_machines::{Drive, Snapshot};
 use walrus_metadata::Metadata;
 use walrus_types::{NodeId, batch::crc32c};
 
-use super::model::{Blow, Model};
+use super::model::{Blow, IN_FLIGHT, Model};
 use crate::{
     census,
     faults::Victim,
@@ -21,9 +21,6 @@ use crate::{
     scenes::site::Site,
     wal_groups,
 };
-
-/// A write that was drafted this long before a strike may still be on its way.
-const IN_FLIGHT: Duration = Duration::from_secs(1);
 
 pub(super) struct Striker<'a> {
     pub(super) act: &'a Act<'a>,
@@ -110,6 +107,7 @@ impl Striker<'_> {
         // Without any damage, a power cut excuses nothing.
         if cluster.is_damaged.get() {
             self.model.borrow_mut().take(&Blow {
+                at: run.now(),
                 node: node.id,
                 damage: strike.damage,
                 is_running,
