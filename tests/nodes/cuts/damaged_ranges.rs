@@ -60,6 +60,8 @@ fn only_the_damaged_ranges_are_unreadable_and_only_they_are_given_up() -> Result
     let left = [KEYS[0], KEYS[2], KEYS[4], KEYS[5], "new", "newer"];
     expect_keys(&cluster, TOPIC, &left)?;
     ensure!(gaps(&cluster, "t/0")? == [(1, 2), (3, 4)] && is_quarantined(&cluster, 1, KEYS[1])?);
+    let recovery = cluster.ctl_json(&["quarantine", "recover", TOPIC, "--to", TOPIC, "--yes"])?;
+    ensure!(recovery["records"] == 0 && recovery["in_log_records"] == 4, "{recovery}");
 
     // The segment is an ordinary one again: it is uploaded, and can lose a further range.
     damage(&mut cluster, KEYS[0], &[5])?;

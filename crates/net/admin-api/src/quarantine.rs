@@ -65,6 +65,17 @@ pub struct QuarantinedRecords {
     pub to: Option<Offset>,
     /// Retention or an operator has deleted the partition's records before this offset.
     pub deleted_before: Offset,
+    /// The offsets at which the partition still has the same records as the entry.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub in_log: Vec<OffsetsInLog>,
+}
+
+/// Offsets of [`QuarantinedRecords::in_log`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct OffsetsInLog {
+    pub from: Offset,
+    /// The offset after the last one.
+    pub to: Offset,
 }
 
 impl QuarantinedRecords {

@@ -12,8 +12,8 @@ use walrus_admin_api::{
     event::Severity,
     health::Finding,
     quarantine::{
-        BatchPlace, DiscardRequest, Discarded, ENTRIES_MAX, NodeQuarantine, QuarantineBatches,
-        QuarantineEntry, QuarantineList, QuarantinedRecords,
+        BatchPlace, DiscardRequest, Discarded, ENTRIES_MAX, NodeQuarantine, OffsetsInLog,
+        QuarantineBatches, QuarantineEntry, QuarantineList, QuarantinedRecords,
     },
 };
 use walrus_broker::{
@@ -23,8 +23,10 @@ use walrus_broker::{
 };
 use walrus_diagnosis::health::quarantine as findings;
 use walrus_host::spawn_blocking;
-use walrus_metadata::{Metadata, NodeState};
-use walrus_storage::store::{QuarantineContent, QuarantineCursor, QuarantineId, Quarantined};
+use walrus_metadata::{Gap, Metadata, NodeState, Segment};
+use walrus_storage::store::{
+    QuarantineContent, QuarantineCursor, QuarantineId, QuarantineReason, Quarantined,
+};
 use walrus_types::{NodeId, Offset, SegmentId};
 
 use crate::{Operator, operations::refusal::broken_off};
@@ -252,7 +254,7 @@ impl Work for DiscardEntries {
 fn document(metadata: &Metadata, disk: &Path, entry: &Quarantined) -> QuarantineEntry {
     let records = match entry.content {
         QuarantineContent::Batches { segment, first } => {
-            Some(records(metadata, segment, first, entry.end))
+            Some(records(metadata, entry, segment, first))
         }
         QuarantineContent::File(_) => None,
     };
@@ -271,9 +273,9 @@ fn document(metadata: &Metadata, disk: &Path, entry: &Quarantined) -> Quarantine
 
 fn records(
     metadata: &Metadata,
+    entry: &Quarantined,
     id: SegmentId,
     from: Offset,
-    to: Option<Offset>,
 ) -> QuarantinedRecords {
     let topic = metadata.topic(id.partition.topic).map(|topic| topic.name.to_string());
     // The log start offset of an internal topic moves whenever its state is written again.
@@ -284,11 +286,44 @@ fn records(
         topic,
         partition: id.partition.partition,
         epoch: id.epoch,
-        compacted: id.revision > 0,
+        compacted: id.revision > 0 && id.revision != Gap::COPY_REVISION,
         from,
-        to,
+        to: entry.end,
         deleted_before: deleted_before.unwrap_or(Offset::ZERO),
+        in_log: in_log(metadata, entry.note.reason, id),
     }
+}
+
+/// An entry may be the whole file of a segment, of which the log lacks only the gaps or the tail.
+fn in_log(metadata: &Metadata, reason: QuarantineReason, id: SegmentId) -> Vec<OffsetsInLog> {
+    // For any other reason, the segment with this name may have other records.
+    let is_same_segment = matches!(
+        reason,
+        QuarantineReason::Damaged
+            | QuarantineReason::GivenUp
+            | QuarantineReason::BeyondSeal
+            | QuarantineReason::BeyondCut
+            | QuarantineReason::Uncommitted
+    );
+    let Some(chain) = metadata.partition(id.partition).filter(|_| is_same_segment) else {
+        return Vec::new();
+    };
+    let Some(Segment::Sealed(key, sealed)) = chain.segment_at(id.base) else { return Vec::new() };
+    let is_its_copy = id.revision == Gap::COPY_REVISION && key.base == id.base;
+    if sealed.is_folded() || !(key.of(id.partition) == id || is_its_copy) {
+        return Vec::new();
+    }
+    let mut gaps = chain.gaps_of(key).to_vec();
+    gaps.sort_by_key(|gap| gap.from);
+    let mut ranges = Vec::new();
+    let mut from = key.base;
+    for gap in gaps {
+        ranges.push(OffsetsInLog { from, to: gap.from });
+        from = gap.to;
+    }
+    ranges.push(OffsetsInLog { from, to: sealed.end });
+    ranges.retain(|range| range.from < range.to);
+    ranges
 }
 
 fn check_member(metadata: &Metadata, node: NodeId) -> Result<(), ApiError> {

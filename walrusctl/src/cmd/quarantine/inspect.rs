@@ -42,6 +42,8 @@ struct Contents {
     partition: PartitionIndex,
     /// The records that `recover` writes.
     records: u64,
+    /// The records that the partition still has.
+    in_log_records: u64,
     aborted_records: u64,
     undecided_records: u64,
     malformed_records: u64,
@@ -73,6 +75,7 @@ pub(super) async fn run(
             topic: survey.source.topic_name().to_owned(),
             partition: survey.source.partition,
             records: survey.records(Outcome::Committed),
+            in_log_records: survey.records(Outcome::InLog),
             aborted_records: survey.records(Outcome::Aborted),
             undecided_records: survey.records(Outcome::Undecided),
             malformed_records: survey.records(Outcome::Malformed),
@@ -131,6 +134,7 @@ fn text(inspection: &Inspection) -> String {
         counts.push(vec![
             name.clone(),
             contents.records.to_string(),
+            contents.in_log_records.to_string(),
             contents.aborted_records.to_string(),
             contents.undecided_records.to_string(),
             contents.malformed_records.to_string(),
@@ -145,7 +149,8 @@ fn text(inspection: &Inspection) -> String {
     }
     let mut parts = Vec::new();
     if !counts.is_empty() {
-        let numbers = ["RECORDS", "ABORTED", "UNDECIDED", "MALFORMED", "DELETED", "DAMAGED"];
+        let numbers =
+            ["RECORDS", "IN LOG", "ABORTED", "UNDECIDED", "MALFORMED", "DELETED", "DAMAGED"];
         let head =
             [&[("TOPIC/P", Left)][..], &numbers.map(|title| (title, Right)), &[("NEWEST", Left)]];
         parts.push(table(&head.concat(), &counts));

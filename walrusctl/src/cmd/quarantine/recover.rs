@@ -47,6 +47,7 @@ struct Report {
     records: u64,
     partitions: Vec<Route>,
     recovered_before: u64,
+    in_log_records: u64,
     aborted_records: u64,
     /// They are among `records` with `--undecided`.
     undecided_records: u64,
@@ -87,6 +88,9 @@ pub(super) async fn run(client: &Client, console: &Console, what: &Recover) -> R
     let records = count(report.records, "record");
     let mut preview = preview(&report, what.undecided);
     preview.unknowns.extend(silent);
+    if report.records > 0 && entries.iter().any(may_be_in_log) {
+        preview.unknowns.push(format!("whether {} still has some of them", report.from));
+    }
     // A run without records counts as done, and not as a plan.
     if report.records == 0 && !what.consent.dry_run {
         preview.warnings.iter().chain(&preview.unknowns).for_each(|line| console.note(line));
@@ -106,6 +110,13 @@ pub(super) async fn run(client: &Client, console: &Console, what: &Recover) -> R
     console.show(&report, |report| {
         format!("recovered {} to {}\n", count(report.records, "record"), report.to)
     })
+}
+
+/// Whether the entry is a whole copy of a segment, and the node cannot say what the log has of it.
+fn may_be_in_log(located: &entries::Located) -> bool {
+    let entry = &located.entry;
+    ["damaged", "second_copy", "undescribed"].contains(&entry.reason.as_str())
+        && entry.records.as_ref().is_some_and(|records| records.in_log.is_empty())
 }
 
 fn check_one_topic(entries: &[entries::Located]) -> Result<(), Failure> {
@@ -203,6 +214,7 @@ fn plan(surveys: &mut [Survey], topic: &Topic, recovered: &Recovered, undecided:
     let mut report = Report { to: topic.name.clone(), ..Report::default() };
     for survey in surveys {
         survey.source.topic_name().clone_into(&mut report.from);
+        report.in_log_records += survey.records(Outcome::InLog);
         report.aborted_records += survey.records(Outcome::Aborted);
         report.undecided_records += survey.records(Outcome::Undecided);
         report.malformed_records += survey.records(Outcome::Malformed);
@@ -244,6 +256,7 @@ fn preview(report: &Report, undecided: bool) -> Preview {
     let open = "of transactions whose outcome is not in these entries";
     for (records, why) in [
         (report.recovered_before, format!("that {to} has from an earlier run")),
+        (report.in_log_records, format!("that {from} still has")),
         (report.aborted_records, "of aborted transactions".to_owned()),
         (
             if undecided { 0 } else { report.undecided_records },

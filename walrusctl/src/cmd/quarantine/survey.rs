@@ -40,6 +40,8 @@ pub(super) enum Outcome {
     Undecided,
     /// Its checksum is right, but its producer has sent something else than records.
     Malformed,
+    /// The partition still has it.
+    InLog,
 }
 
 /// A batch with records that nobody has deleted.
@@ -161,6 +163,10 @@ impl Seen {
                 batch.outcome = Outcome::Malformed;
             }
         }
+        let mut in_log = source.in_log.iter();
+        if in_log.any(|offsets| offsets.from <= header.base_offset && header.end() <= offsets.to) {
+            batch.outcome = Outcome::InLog;
+        }
         Self { end: header.end(), batch, deleted_records, role }
     }
 }
@@ -190,7 +196,7 @@ fn decide(seen: &BTreeMap<BatchId, Seen>) -> BTreeMap<BatchId, Batch> {
             open.clear();
         }
         match *role {
-            Role::InTransaction(producer) if batch.outcome != Outcome::Malformed => {
+            Role::InTransaction(producer) if batch.outcome == Outcome::Committed => {
                 batches.insert(*id, Batch { outcome: Outcome::Undecided, ..*batch });
                 open.entry(producer).or_default().push(*id);
             }
