@@ -3,9 +3,10 @@
 //!
 //! `due.rs` decides when, `replica/scrub.rs` checks and heals one segment, and `states.rs`
 //! reports on its producer state. `open.rs` has an open segment rolled first, and `remembered.rs`
-//! keeps the findings across restarts.
+//! keeps the findings across restarts. `healed_end.rs` empties the quarantine after a healing.
 
 mod due;
+mod healed_end;
 mod open;
 mod remembered;
 mod states;
@@ -242,6 +243,7 @@ impl Scrubber<'_> {
                          the disk of {node}, and was healed"
                     );
                     report_healed(broker, id, what);
+                    healed_end::release(broker, id, end).await;
                 }
             }
             Scrubbed::Healed { offsets, source } => {
