@@ -11,6 +11,8 @@ use crate::scenario::{
 };
 
 const SEEDS: u64 = 1_000_000;
+/// Separates the numbers for damage from all others of a seed.
+const DAMAGE_STREAM: u64 = 0x6461_6d61_6765;
 const FILES: [Files; 12] = [
     Files::OpenSegment,
     Files::OpenSegment,
@@ -38,29 +40,38 @@ const HARMS: [FileHarm; 8] = [
 const STATES: [Meanwhile; 4] =
     [Meanwhile::Running, Meanwhile::Stopped, Meanwhile::Killed, Meanwhile::PowerCut];
 
-/// The damage that Walrus does not survive yet. Ordinary seeds leave it out.
-fn is_not_survived_yet(action: &Action) -> bool {
-    matches!(
-        action,
-        Action::Scene(Scene::DamageFiles { .. }) | Action::Fault(Fault::DamageReplica { .. })
-    )
+/// The damage that Walrus does not survive yet. Ordinary seeds leave it out, and `--damage` draws it.
+fn is_not_survived_yet(event: &Event) -> bool {
+    let Action::Scene(Scene::DamageFiles { script, plan }) = &event.action else { return false };
+    plan.strikes.iter().any(|strike| {
+        let FileDamage { files, harm, .. } = strike.damage;
+        // The node does not start, and names no way out.
+        let is_unreadable_log = files == Files::WriteAheadLog && harm == FileHarm::UnreadableSector;
+        // The node still serves the batch from memory, so it neither heals nor gives up the damage.
+        let is_behind_memory = script.replicas == 1
+            && strike.meanwhile == Meanwhile::Running
+            && files.are_of_segments();
+        is_unreadable_log || is_behind_memory
+    })
 }
 
-/// The scene for a third of the seeds, and damage to replicas for a third of those that have some.
-pub(super) fn draw_events(random: &mut Chance, scenario: &Scenario) -> Vec<Event> {
+/// A quarter of the seeds get the scene that they have with `--damage`, and a quarter get damage to
+/// replicas. Both have their own numbers, so they change no other event of a seed.
+pub(super) fn draw_events(scenario: &Scenario) -> Vec<Event> {
+    let random = &mut Chance::seeded(Chance::seeded(scenario.seed ^ DAMAGE_STREAM).draw());
     let mut events = Vec::new();
-    if random.one_in(3) {
-        events.push(Event { at_ms: 0, trigger: None, action: Action::Scene(draw_scene(random)) });
+    if random.one_in(4) {
+        events.extend(Scenario::of_damage_seed(scenario.seed).events);
     }
     let has_replicas = scenario.topics.iter().all(|topic| topic.replicas >= 2);
-    if has_replicas && random.one_in(3) {
+    if random.one_in(4) && has_replicas {
         for _ in 0..=random.index(2) {
             let fault = draw_fault(&mut Dice { random, scenario });
             let at_ms = random.below(scenario.lasts_ms);
             events.push(Event { at_ms, trigger: None, action: Action::Fault(fault) });
         }
     }
-    events.retain(|event| !is_not_survived_yet(&event.action));
+    events.retain(|event| !is_not_survived_yet(event));
     events
 }
 

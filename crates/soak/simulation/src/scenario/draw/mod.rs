@@ -74,7 +74,7 @@ impl Scenario {
         scenario.cluster.settings.insert("raft.replication-connections".to_owned(), connections);
         let threads = pick(random, &["1", "2"]);
         scenario.cluster.settings.insert("compaction.threads".to_owned(), threads.to_owned());
-        let damage = damage::draw_events(random, &scenario);
+        let damage = damage::draw_events(&scenario);
         scenario.events.extend(damage);
         scenario.events.sort_by_key(|event| event.at_ms);
         scenario
