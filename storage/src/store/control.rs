@@ -33,10 +33,11 @@ use super::{
     entry,
     segment::{StoreFailed, sizes::in_memory, unreadable::is_unreadable},
     shared::Shared,
+    small_file::{read, replace},
     unsynced::failed,
 };
 use crate::{
-    disk::{Disk, OpenMode},
+    disk::Disk,
     planted,
     wal::{AppendRefused, Done, Lsn},
 };
@@ -52,7 +53,6 @@ const HEADER_BYTES: usize = 20;
 const RECORD_BYTES: usize = 16;
 /// The two files.
 const NAMES: [&str; 2] = ["controls.1", "controls.2"];
-const FILE_BYTES_MAX: u64 = 128 << 20;
 
 /// Why a control record was not stored. Nothing was written, and its `done` is not called.
 #[derive(Debug, thiserror::Error)]
@@ -210,16 +210,6 @@ fn save(disk: &dyn Disk, dir: &Path, bytes: &[u8]) -> Result<(), StoreFailed> {
     disk.sync_dir(dir).map_err(|source| failed(dir, "flushed", source))
 }
 
-/// Replaces a file's content atomically. The rename is durable when the directory is flushed.
-pub(super) fn replace(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let fresh = path.with_added_extension("new");
-    let file = disk.open(&fresh, OpenMode::Create)?;
-    file.set_len_bytes(0)?;
-    file.write_at(bytes, 0)?;
-    file.sync()?;
-    disk.rename(&fresh, path)
-}
-
 /// Reads the newer of the two files. One may be damaged. When both are, the records are lost, and
 /// the store must not open as if there were none.
 pub(super) fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Saved> {
@@ -252,17 +242,6 @@ pub(super) fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Saved> {
         // The WAL is released only after the first save of both files.
         (None, _) => Ok(Saved::default()),
     }
-}
-
-pub(super) fn read(disk: &dyn Disk, path: &Path) -> io::Result<Option<Vec<u8>>> {
-    let file = match disk.open(path, OpenMode::Read) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        opened => opened?,
-    };
-    let mut bytes = vec![0; in_memory(file.len_bytes()?.min(FILE_BYTES_MAX))];
-    let read = file.read_at(&mut bytes, 0)?;
-    bytes.truncate(read);
-    Ok(Some(bytes))
 }
 
 fn encode(number: u64, records: &BTreeMap<u32, Durable>) -> Vec<u8> {

@@ -47,6 +47,7 @@ mod retained;
 pub mod segment;
 mod several;
 pub(crate) mod shared;
+mod small_file;
 mod stats;
 mod thread;
 mod unsynced;

@@ -8,10 +8,11 @@
 //! is durable, or when the segment is deleted. `reached/file.rs` has the format.
 
 mod file;
+mod of_store;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    io,
+    path::Path,
 };
 
 use parking_lot::Mutex;
@@ -20,17 +21,15 @@ use walrus_types::{Offset, SegmentId, TimestampMs};
 pub(super) use self::file::Saved;
 use self::file::{Block, NAMES};
 use super::{
-    Removal, Store, Stores,
-    segment::{
-        StoreFailed,
-        index::Spot,
-        path::{self, FileKind},
-        sizes::in_file,
-    },
-    shared::Shared,
+    removal::Removal,
+    segment::{StoreFailed, index::Spot, sizes::in_file},
     unsynced::{Unsynced, failed},
 };
-use crate::{disk::OpenMode, planted, wal::Lsn};
+use crate::{
+    disk::{Disk, OpenMode},
+    planted,
+    wal::Lsn,
+};
 
 /// The files are written again when they have twice the size that all ends need, and this much.
 const REWRITE_BYTES_MIN: u64 = 256 << 10;
@@ -155,24 +154,30 @@ fn forget(
     }
 }
 
-impl Shared {
+impl Ends {
     /// Saves the ends that have changed, for a checkpoint that releases the WAL `below` a group.
     /// They are durable when `unsynced` is flushed.
-    pub(super) fn save_ends(&self, below: Lsn, unsynced: &mut Unsynced) -> Result<(), StoreFailed> {
-        if !self.ends.has_changed() || planted::is("ends-not-saved") {
+    pub(super) fn save(
+        &self,
+        disk: &dyn Disk,
+        dir: &Path,
+        below: Lsn,
+        unsynced: &mut Unsynced,
+    ) -> Result<(), StoreFailed> {
+        if !self.has_changed() || planted::is("ends-not-saved") {
             return Ok(());
         }
-        let mut files = self.ends.files.lock();
-        let needed_bytes = file::block_bytes(self.ends.known.lock().ends.len());
+        let mut files = self.files.lock();
+        let needed_bytes = file::block_bytes(self.known.lock().ends.len());
         let bytes_max = REWRITE_BYTES_MIN.max(2 * needed_bytes);
         let Some(at) = files.bytes.filter(|bytes| *bytes < bytes_max) else {
-            unsynced.add_dir(self.dir.clone());
-            return self.rewrite_ends(&mut files, below);
+            unsynced.add_dir(dir.to_path_buf());
+            return self.rewrite(disk, dir, &mut files, below);
         };
         files.saves += 1;
         let mut block = Block::new(files.saves, below);
         {
-            let known = &mut *self.ends.known.lock();
+            let known = &mut *self.known.lock();
             for id in std::mem::take(&mut known.changed) {
                 block.push(id, known.ends.get(&id));
             }
@@ -180,9 +185,9 @@ impl Shared {
         let block = block.finish();
         let mut bytes = Some(at + in_file(block.len()));
         for name in NAMES {
-            let path = self.dir.join(name);
+            let path = dir.join(name);
             let not_written = |source| failed(&path, "written", source);
-            let file = self.disk.open(&path, OpenMode::Create).map_err(not_written)?;
+            let file = disk.open(&path, OpenMode::Create).map_err(not_written)?;
             if file.len_bytes().map_err(not_written)? != at {
                 // Somebody else has deleted or changed the file, so the next save replaces it.
                 bytes = None;
@@ -195,69 +200,22 @@ impl Shared {
     }
 
     /// Replaces both files by one block with all ends. The caller flushes the directory.
-    fn rewrite_ends(&self, files: &mut Files, below: Lsn) -> Result<(), StoreFailed> {
+    fn rewrite(
+        &self,
+        disk: &dyn Disk,
+        dir: &Path,
+        files: &mut Files,
+        below: Lsn,
+    ) -> Result<(), StoreFailed> {
         files.saves += 1;
         let block = {
-            let mut known = self.ends.known.lock();
+            let mut known = self.known.lock();
             known.changed.clear();
             file::encode_all(files.saves, below, &known.ends)
         };
-        let replaced = file::replace_both(&*self.disk, &self.dir, &block);
-        replaced.map_err(|source| failed(&self.dir.join(NAMES[0]), "written", source))?;
+        let replaced = file::replace_both(disk, dir, &block);
+        replaced.map_err(|source| failed(&dir.join(NAMES[0]), "written", source))?;
         files.bytes = Some(in_file(block.len()));
         Ok(())
-    }
-}
-
-impl Store {
-    /// How far an open segment has been durable here. Does not access the disk.
-    ///
-    /// The background writer raises it, so it may be a moment behind the segment. If it is beyond the
-    /// segment's end and nobody has truncated the segment, its file has lost batches.
-    #[must_use]
-    pub fn reached(&self, id: SegmentId) -> Option<Reached> {
-        self.shared().ends.get(id)
-    }
-
-    /// All segments that have [reached](Store::reached) an end.
-    #[must_use]
-    pub fn all_reached(&self) -> Vec<(SegmentId, Reached)> {
-        let known = self.shared().ends.known.lock();
-        known.ends.iter().map(|(id, reached)| (*id, *reached)).collect()
-    }
-
-    /// Forgets how far a segment has reached. This is for one that was sealed or deleted on another
-    /// disk, or by a version before 0.5.
-    pub fn forget_reached(&self, id: SegmentId) {
-        self.shared().ends.forget(Removal::Segment(id));
-    }
-
-    /// The length of a segment's file, without loading the segment. Blocks on the disk.
-    ///
-    /// # Errors
-    /// The error of the disk. A file that does not exist has no length and is no error.
-    pub fn log_file_bytes(&self, id: SegmentId) -> io::Result<Option<u64>> {
-        let shared = self.shared();
-        match shared.disk.open(&path::file(&shared.dir, id, FileKind::Log), OpenMode::Read) {
-            Ok(file) => file.len_bytes().map(Some),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(error),
-        }
-    }
-
-    /// The segments that were shorter than they had [reached](Store::reached) when they were loaded,
-    /// since the last call. Each has the end that its file had.
-    #[must_use]
-    pub fn take_short(&self) -> Vec<(SegmentId, Offset)> {
-        std::mem::take(&mut self.shared().ends.known.lock().short).into_iter().collect()
-    }
-}
-
-impl Stores {
-    /// As [`Store::reached`]. All disks count, because a segment whose file is gone may have begun
-    /// again on another one.
-    #[must_use]
-    pub fn reached(&self, id: SegmentId) -> Option<Reached> {
-        self.each().filter_map(|store| store.reached(id)).max_by_key(|reached| reached.end)
     }
 }

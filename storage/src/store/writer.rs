@@ -393,7 +393,7 @@ impl Checkpoint {
     /// Flushes the files, then releases the WAL.
     pub(super) fn finish(self, shared: &Shared) -> Result<(), StoreFailed> {
         let Self { below, mut unsynced } = self;
-        shared.save_ends(below, &mut unsynced)?;
+        shared.ends.save(&*shared.disk, &shared.dir, below, &mut unsynced)?;
         unsynced.sync(&*shared.disk)?;
         shared.save_controls()?;
         // A failed flush of a direct write may have lost bytes of this checkpoint.

@@ -29,7 +29,7 @@ use walrus_types::{
 use super::Reached;
 use crate::{
     disk::Disk,
-    store::{Removal, control, segment::sizes::in_file},
+    store::{removal::Removal, segment::sizes::in_file, small_file},
     wal::Lsn,
 };
 
@@ -44,10 +44,10 @@ const CRC_BYTES: usize = 4;
 
 /// What the files have.
 #[derive(Debug, Default)]
-pub(in crate::store) struct Saved {
+pub(crate) struct Saved {
     pub(super) number: u64,
     /// The WAL was durable below this group.
-    pub(in crate::store) below: Lsn,
+    pub(crate) below: Lsn,
     pub(super) ends: BTreeMap<SegmentId, Reached>,
     /// The segments whose ends are in the files, and which the replay has deleted since.
     pub(super) forgotten: BTreeSet<SegmentId>,
@@ -56,12 +56,12 @@ pub(in crate::store) struct Saved {
 impl Saved {
     /// Reads the better of the two files. If neither can be used, no end is known, as in a directory
     /// of an earlier version. That alone loses no record, so the store opens.
-    pub(in crate::store) fn load(disk: &dyn Disk, dir: &Path) -> Self {
+    pub(crate) fn load(disk: &dyn Disk, dir: &Path) -> Self {
         let mut best = Self::default();
         let mut best_bytes = Vec::new();
         for name in NAMES {
             let path = dir.join(name);
-            let bytes = match control::read(disk, &path) {
+            let bytes = match small_file::read(disk, &path) {
                 Ok(Some(bytes)) => bytes,
                 Ok(None) => continue,
                 Err(error) => {
@@ -85,7 +85,7 @@ impl Saved {
     }
 
     /// Saves that the WAL begins again, so that no later start takes it for one that is too old.
-    pub(in crate::store) fn forget_wal(&mut self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    pub(crate) fn forget_wal(&mut self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
         if self.below == Lsn::ZERO {
             return Ok(());
         }
@@ -95,11 +95,11 @@ impl Saved {
         disk.sync_dir(dir)
     }
 
-    pub(in crate::store) fn get(&self, id: SegmentId) -> Option<Reached> {
+    pub(crate) fn get(&self, id: SegmentId) -> Option<Reached> {
         self.ends.get(&id).copied()
     }
 
-    pub(in crate::store) fn forget(&mut self, what: Removal) {
+    pub(crate) fn forget(&mut self, what: Removal) {
         super::forget(&mut self.ends, &mut self.forgotten, what);
     }
 }
@@ -114,7 +114,7 @@ fn warn_unusable(path: &Path, why: &io::Error) {
 /// Gives both files this content. It is durable when the directory is flushed.
 pub(super) fn replace_both(disk: &dyn Disk, dir: &Path, bytes: &[u8]) -> io::Result<()> {
     for name in NAMES {
-        control::replace(disk, &dir.join(name), bytes)?;
+        small_file::replace(disk, &dir.join(name), bytes)?;
     }
     Ok(())
 }

@@ -17,8 +17,7 @@ use super::{
     error::{ReadError, StoreFailed},
     hold::Holders,
     path::{self, FileKind},
-    reach::Committed,
-    state::{Known, State, TailBatch, Work},
+    state::{Committed, Known, State, TailBatch, Work},
     state_file,
 };
 use crate::{

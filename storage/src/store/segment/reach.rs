@@ -1,25 +1,11 @@
 //! A segment's side of the record of ends (`store/reached.rs`).
 
-use std::sync::atomic::{AtomicI64, Ordering::SeqCst};
+use std::sync::atomic::Ordering::SeqCst;
 
 use walrus_types::Offset;
 
 use super::{Segment, index::Spot, state::State};
 use crate::store::Removal;
-
-/// What an append and the background writer exchange without a lock.
-#[derive(Debug)]
-pub(super) struct Committed {
-    offset: AtomicI64,
-    /// The end that the writer has recorded last. A high watermark below it changes the record.
-    recorded_end: AtomicI64,
-}
-
-impl Committed {
-    pub(super) const fn new(base: Offset) -> Self {
-        Self { offset: AtomicI64::new(base.0), recorded_end: AtomicI64::new(base.0) }
-    }
-}
 
 impl Segment {
     /// Notes that the batches before `offset` are committed, for

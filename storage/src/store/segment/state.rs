@@ -9,7 +9,7 @@
 //!
 //! The positions and the rules that move them are here. Nothing here locks or does I/O.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, sync::atomic::AtomicI64};
 
 use bytes::Bytes;
 use walrus_types::{Offset, TimestampMs, hash::Hasher};
@@ -226,6 +226,20 @@ impl std::fmt::Debug for Work {
             .field("written", &self.written)
             .field("durable", &self.durable)
             .finish_non_exhaustive()
+    }
+}
+
+/// What an append and the background writer exchange without a lock.
+#[derive(Debug)]
+pub(super) struct Committed {
+    pub(super) offset: AtomicI64,
+    /// The end that the writer has recorded last. A high watermark below it changes the record.
+    pub(super) recorded_end: AtomicI64,
+}
+
+impl Committed {
+    pub(super) const fn new(base: Offset) -> Self {
+        Self { offset: AtomicI64::new(base.0), recorded_end: AtomicI64::new(base.0) }
     }
 }
 
