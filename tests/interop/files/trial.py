@@ -182,12 +182,16 @@ class Trial:
         """Whether a finding, an event or a last resort has said that one of these topics may lack records."""
         if "recover" in self.caretaker.steps:
             return True
-        texts = [event["message"] for event in self.nodes.running[0].ask("/v1/events")["items"]]
+        asked = self.nodes.running[0]
+        codes = set(self.caretaker.seen.values())
+        texts = [event["message"] for event in asked.ask("/v1/events")["items"]]
         texts = [text for text in texts if re.search(r"\blost\b", text)]
-        texts += [message for message, code in self.caretaker.seen.items() if code in ("loss", "records_lost")]
-        # A finding names only one of several losses, and sends the operator to this list.
-        if "records_lost" in self.caretaker.seen.values():
-            texts.append(str(self.nodes.running[0].ask("/v1/operations")))
+        # These findings name only some of several losses, and send the operator to a list of all.
+        if "records_lost" in codes:
+            texts.append(str(asked.ask("/v1/operations")))
+        if "loss" in codes:
+            texts += [topic for topic in topics
+                      if "unsafe seal" in str(asked.ask(f"/v1/topics/{topic}/partitions/0/segments"))]
         return any(topic in text for topic in topics for text in texts + self.caretaker.steps)
 
     def judge_loss(self, what: str, *topics: str) -> None:
@@ -220,9 +224,15 @@ class Trial:
         quarantined = self.quarantined()
         for topic in self.history.committed:
             self.judge_topic(topic, quarantined)
-        if self.group_offset != self.history.group_offset:
-            self.judge_loss(f"the group is at {self.group_offset} instead of {self.history.group_offset}",
-                            ORDERS, scenes.OFFSETS)
+        if self.group_offset == self.history.group_offset:
+            return
+        what = f"the group is at {self.group_offset} instead of {self.history.group_offset}"
+        # The key of a commit ends with the topic and the partition. The value has a version, and then the offset.
+        commit = re.escape(ORDERS.encode()) + rb"\0{4}.{3,4}" + re.escape(self.history.group_offset.to_bytes(8))
+        if re.search(commit, quarantined, re.DOTALL):
+            self.outcome.add(Verdict.QUARANTINED, f"{what}, and its last commit is in a quarantine")
+        else:
+            self.judge_loss(what, ORDERS, scenes.OFFSETS)
 
     def play(self) -> Outcome:
         try:
