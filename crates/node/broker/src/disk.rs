@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use walrus_admin_api::disk::DISKS_MAX;
 use walrus_controller::placement::Fullness;
 use walrus_host::{PerProcess, fs};
-use walrus_storage::{disk::DiskFaults, store::Member};
-
-use crate::broker::Broker;
+use walrus_storage::{
+    disk::DiskFaults,
+    store::{Member, Stores},
+};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Space {
@@ -38,8 +39,8 @@ pub fn space_of(disk: &Member) -> Option<Space> {
 }
 
 /// The sum for the disks that take segments. Folders on one file system count once.
-pub fn space(broker: &Broker) -> Option<Space> {
-    let mut disks = broker.store.members();
+pub fn space(stores: &Stores) -> Option<Space> {
+    let mut disks = stores.members();
     if disks.iter().any(|disk| !disk.drains) {
         disks.retain(|disk| !disk.drains);
     }
@@ -52,8 +53,8 @@ pub fn space(broker: &Broker) -> Option<Space> {
     })
 }
 
-pub fn fullness(broker: &Broker) -> Fullness {
-    space(broker).map(|space| Fullness::of(space.free_bytes, space.total_bytes)).unwrap_or_default()
+pub fn fullness(stores: &Stores) -> Fullness {
+    space(stores).map(|space| Fullness::of(space.free_bytes, space.total_bytes)).unwrap_or_default()
 }
 
 #[cfg(test)]

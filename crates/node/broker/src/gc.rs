@@ -22,7 +22,7 @@ use crate::{Broker, disk, disk::Space};
 /// Whether files of expired segments are kept for a while, which they are while the disk has room.
 /// Reads the state of the file system.
 pub fn keeps_pruned(broker: &Broker) -> bool {
-    let limit = keep_limit(broker, disk::space(broker));
+    let limit = keep_limit(broker, disk::space(&broker.store));
     broker.settings().config.segments.pruned_keep_ms > 0 && limit.bytes_missing == 0
 }
 

@@ -54,7 +54,7 @@ async fn check_disk(links: &Links) {
     let broker = Arc::clone(&links.broker);
     let is_short = spawn_blocking(move || {
         let reserve_bytes = broker.config.storage.disk_reserve_bytes;
-        disk::space(&broker).is_some_and(|space| space.free_bytes / 2 < reserve_bytes)
+        disk::space(&broker.store).is_some_and(|space| space.free_bytes / 2 < reserve_bytes)
     });
     links.is_disk_short.store(is_short.await.unwrap_or(true), Ordering::Relaxed);
 }

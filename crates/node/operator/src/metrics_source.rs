@@ -53,7 +53,7 @@ fn read(operator: &Operator) -> NodeFacts {
         unerased_bytes: Some(operator.broker.store.wal_erasure().left_bytes),
         hot_tail_bytes: Some(stats.tail_bytes),
         hot_tail_bytes_max: Some(operator.broker.disks.hot_tail_bytes_max()),
-        disk_free_bytes: space(&operator.broker).map(|space| space.free_bytes),
+        disk_free_bytes: space(&operator.broker.store).map(|space| space.free_bytes),
         disk_reserve_bytes: Some(operator.broker.config.storage.disk_reserve_bytes),
         disks: operator.broker.disks.view(),
         links: crate::links::status::sums(operator),

@@ -67,7 +67,7 @@ pub fn of_self(operator: &Operator) -> NodeStats {
             quarantine: quarantine::view(&operator.broker).ok(),
         },
         gc: Some(gc::view(&operator.broker, &stats.deletions, &metadata)),
-        disk: disk::space(&operator.broker).map(of_disk),
+        disk: disk::space(&operator.broker.store).map(of_disk),
         resident_bytes,
         cpu_ms: cpu_seconds.map(milliseconds),
         busiest: Some(busiest(operator, now)),

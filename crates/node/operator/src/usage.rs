@@ -77,7 +77,7 @@ fn sample(operator: &Operator, elapsed_ms: u64) {
     let stats = broker.store.stats();
     let metadata = broker.metadata();
     let (free, total_bytes) =
-        disk::space(broker).map_or((0, 0), |space| (space.free_bytes, space.total_bytes));
+        disk::space(&broker.store).map_or((0, 0), |space| (space.free_bytes, space.total_bytes));
     let disk = Disk {
         flushes: stats.wal.flush,
         written_bytes: stats.wal.bytes + stats.direct.bytes,

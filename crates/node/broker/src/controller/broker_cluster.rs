@@ -266,7 +266,7 @@ impl Cluster for BrokerCluster {
         });
         let load = broker
             .controller
-            .report_load(now, || (broker.partitions().all(), disk::fullness(broker)));
+            .report_load(now, || (broker.partitions().all(), disk::fullness(&broker.store)));
         let request = BeatRequest { node: broker.identity.node, beat, lag, load };
         if StorageId::from(leader) == broker.identity.storage {
             let me = self.identity();
