@@ -327,8 +327,10 @@ async fn failure(broker: &Broker) -> Ending {
         match broker.history.halt() {
             Some(Halt::Restart(why)) => return Ending::Disks(why),
             Some(Halt::Failed(why)) => return Ending::Failed(why),
-            // A twin is found before the node serves.
-            Some(Halt::Twin(_)) | None => {}
+            Some(Halt::Twin(twin)) => {
+                return Ending::Failed(format!("{twin} runs with a copy of this data directory"));
+            }
+            None => {}
         }
         if let Some(why) = broker.disks.restart_reason() {
             return Ending::Disks(why);

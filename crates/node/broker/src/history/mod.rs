@@ -182,7 +182,17 @@ impl History {
             self.halt.send_replace(Some(Halt::Twin(twin)));
             return;
         }
-        tokio::join!(self.keep_marks(), self.exchange_notes());
+        tokio::join!(self.keep_marks(), self.exchange_notes(), self.look_for_twin_again());
+    }
+
+    /// A twin that was slow to respond gets the entries that this node waits for, for ever.
+    async fn look_for_twin_again(&self) {
+        while !self.gate.is_proven() && self.halt().is_none() {
+            if let Some(twin) = self.find_twin().await {
+                self.halt.send_replace(Some(Halt::Twin(twin)));
+            }
+            tokio::time::sleep(TICK).await;
+        }
     }
 
     /// Whether every voter has had its chance to object, and this node may use its metadata.
