@@ -66,7 +66,7 @@ fn fail_over(metadata: &mut Metadata, end: i64, coverage: Coverage) {
         coverage,
         next: Placement {
             leader: Leader { node: NodeId(2), broker_epoch: BrokerEpoch(1) },
-            replicas: vec![member(2), member(3)],
+            replicas: vec![member(2), member(3), member(4)],
             write_quorum: 2,
         },
         at: NOW,
@@ -150,7 +150,7 @@ fn a_compaction_explains_what_it_has_replaced_and_its_own_files() {
 fn a_compaction_does_not_explain_the_records_beyond_a_lossy_seal() {
     let mut metadata = cluster();
     fail_over(&mut metadata, 35, Coverage::Lossy { holders: vec![member(2)], seen: Offset(35) });
-    fake::seal(&mut metadata, &[2, 3], &[2, 3]);
+    fake::seal(&mut metadata, &[2, 3, 4], &[2, 3, 4]);
     compact(&mut metadata, 5);
     let expected = (Some((35, BeyondCut)), Fate::Delete);
     assert_eq!(found(&metadata, 1, id(30, 4), unsealed(39, 30)), expected);
