@@ -19,7 +19,8 @@ const READING: &str = "\
     tls revoked, client list, schema list, schema get, schema diff, schema check, link assess, \
     link status, link verify, disk list, gc status, event list, event watch, raft status, \
     op list, op get, op wait, playbook list, topic keys, quota get, health, status, node get, \
-    user get, acl get, token get, client get, client rejections, disk get";
+    user get, acl get, token get, client get, client rejections, disk get, \
+    quarantine list, quarantine inspect";
 /// Commands that write and read records, as any client does.
 const CLIENTS: &str = "produce, consume, shell";
 /// Commands that need no cluster.
