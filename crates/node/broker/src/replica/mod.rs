@@ -140,7 +140,8 @@ pub struct Replicas {
     rebuild_warned_at: Mutex<Option<tokio::time::Instant>>,
     /// Copies of sealed segments that the controller requested.
     repairs: RepairCopies,
-    unsaved: surplus::Unsaved,
+    /// The segments whose surplus cannot be put into the quarantine, each with the last error.
+    unsaved: Mutex<BTreeMap<SegmentId, String>>,
     jobs: Jobs,
     /// The metadata at the start, until [`Replicas::catch_up`].
     opened_with: Mutex<Option<Arc<Metadata>>>,
@@ -176,7 +177,7 @@ impl Replicas {
             next_tables: Mutex::default(),
             rebuild_warned_at: Mutex::default(),
             repairs: RepairCopies::default(),
-            unsaved: surplus::Unsaved::default(),
+            unsaved: Mutex::default(),
             jobs: Jobs::start(),
             opened_with: Mutex::default(),
         });

@@ -1,9 +1,8 @@
 //! Carries out the verdicts of `deletion`: every removal or truncation of a segment that the
 //! metadata asks for comes through here. What is not `async` blocks on the disk.
 
-use std::{collections::BTreeMap, ops::Range};
+use std::ops::Range;
 
-use parking_lot::Mutex;
 use tracing::{debug, info, warn};
 use walrus_storage::{
     segment::{CHUNK_BYTES_MAX, Extent, ReadError, Segment},
@@ -20,15 +19,11 @@ use crate::{
 /// Further failures are only logged, and the next start finds their files again.
 const UNSAVED_MAX: usize = 1_024;
 
-/// The segments whose surplus cannot be put into the quarantine, each with the last error.
-#[derive(Debug, Default)]
-pub(super) struct Unsaved(Mutex<BTreeMap<SegmentId, String>>);
-
 impl Replicas {
     /// The segments that stay as they are, because their surplus cannot be put into the quarantine.
     pub fn unsaved(&self) -> Vec<(SegmentId, String)> {
         let metadata = self.state();
-        let mut unsaved = self.unsaved.0.lock();
+        let mut unsaved = self.unsaved.lock();
         unsaved.retain(|id, _| metadata.partition(id.partition).is_some());
         unsaved.iter().map(|(id, why)| (*id, why.clone())).collect()
     }
@@ -156,7 +151,7 @@ impl Replicas {
         id: SegmentId,
         outcome: Result<(), QuarantineError>,
     ) -> Result<(), QuarantineError> {
-        let mut unsaved = self.unsaved.0.lock();
+        let mut unsaved = self.unsaved.lock();
         let was_known = unsaved.remove(&id).is_some();
         if let Err(why) = &outcome {
             if !was_known {
