@@ -100,7 +100,7 @@ pub(super) fn is_obsolete(
     stage: Stage,
     recovery: &Recovery,
 ) -> bool {
-    if log.is_pruned {
+    if log.is_pruned && misfit != Misfit::Unreadable {
         return true;
     }
     match (piece.source, misfit, recovery) {

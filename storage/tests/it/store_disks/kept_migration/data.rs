@@ -8,7 +8,7 @@
 //! | 1 | partition 0 is sealed, and has an extent in a file that was copied out and deleted |
 //! | 1 | partition 1 is open. It was truncated, and got other batches at the same positions. Its last batches are only in kept files that belong to the write-ahead log |
 //! | 2 | pruned, and retained |
-//! | 3 | has all batches in its own file |
+//! | 3 | has no extents. Its last batches are only in the write-ahead log |
 //! | 4 | deleted, but a kept file still has its batches |
 
 use std::{

@@ -45,6 +45,16 @@ fn check_whole(disk: &SimDisk, what: &str) -> Store {
     store
 }
 
+/// [`OPEN`] got other batches after a truncation. If the record of that is lost, an outdated extent
+/// takes their place, which the start must report. A node never appends after such a truncation.
+#[track_caller]
+fn check_whole_unless_open_is_reported(disk: &SimDisk, what: &str) {
+    let (_store, _driver, opened) = start(disk);
+    let reported: BTreeSet<_> = opened.damage.iter().map(|damage| damage.segment).collect();
+    assert!(reported.iter().all(|id| *id == OPEN), "{what}: {reported:?}");
+    assert_eq!(incomplete(disk), Vec::from_iter(reported), "{what}");
+}
+
 fn left_segments(store: &Store) -> Vec<SegmentId> {
     let all: BTreeSet<_> = store.left_files().into_iter().flat_map(|file| file.segments).collect();
     all.into_iter().collect()
@@ -60,7 +70,7 @@ fn in_log() -> Vec<PathBuf> {
 #[test]
 fn after_the_migration_each_log_is_complete_by_itself() {
     let disk = data::disk(1);
-    assert_eq!(incomplete(&disk), [SEALED, OPEN, PRUNED]);
+    assert_eq!(incomplete(&disk), [SEALED, OPEN, PRUNED, QUIET]);
     let store = check_whole(&disk, "the first start");
     for id in [SEALED, OPEN, QUIET] {
         assert!(read_all(&store.segment(id), Offset(0), 1 << 20) == data::expected(id), "{id}");
@@ -184,13 +194,21 @@ fn a_full_disk_ends_the_migration_with_advice_before_its_last_bytes_are_taken() 
 fn heads_make_up_for_damaged_short_and_missing_extents() {
     for extents in data::files(".extents") {
         let bytes = data::original(&extents).len() as u64;
+        let is_of_open = extents.parent() == data::log(OPEN).parent();
+        let check = |disk: &SimDisk, what: &str| {
+            if is_of_open {
+                check_whole_unless_open_is_reported(disk, what);
+            } else {
+                check_whole(disk, what);
+            }
+        };
         for at in (0..bytes).step_by(32) {
             let disk = data::disk(at);
             disk.flip(&extents, at + at / 32 % 32, 4).unwrap();
-            check_whole(&disk, &format!("a bit of record {at} of {extents:?}"));
+            check(&disk, &format!("a bit of record {at} of {extents:?}"));
             let disk = data::disk(at);
             disk.open(&extents, OpenMode::ReadWrite).unwrap().set_len_bytes(at).unwrap();
-            check_whole(&disk, &format!("{at} bytes of {extents:?}"));
+            check(&disk, &format!("{at} bytes of {extents:?}"));
         }
     }
     let disk = data::disk(1);
