@@ -126,7 +126,8 @@ fn a_flipped_byte_in_the_wal_before_its_tail_is_named_and_never_served() -> Resu
 
     let mut client = RawClient::connect(node.client_address())?;
     let damaged = fetch(&mut client, "flips", 4)?;
-    assert_eq!(damaged.error_code, ResponseError::KafkaStorageError.code(), "{damaged:?}");
+    assert_eq!(damaged.error_code, ResponseError::CorruptMessage.code(), "{damaged:?}");
+    assert!(holds(&fetch(&mut client, "flips", 5)?, "payload-05"), "later records are served");
     let log = node.log();
     assert!(log.contains("the log has damaged records") && log.contains("from=4 to=5"), "{log}");
     Ok(())

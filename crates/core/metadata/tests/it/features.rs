@@ -63,7 +63,7 @@ fn a_command_of_a_later_feature_level_is_refused_with_the_version_to_install() {
     let refused = Metadata::decode(&bytes).unwrap_err().to_string();
     assert_eq!(refused, format!("metadata snapshot cannot be read: {words}"));
     // A program that does not know the level that was finalised cannot continue either.
-    apply(&mut state, &finalise(Some("5")));
+    apply(&mut state, &finalise(Some(&needed.to_string())));
     assert_eq!(state.features().level().check_known(), Err(DecodeError::Level { needed }));
 }
 
