@@ -38,7 +38,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 const READ_MAX: Duration = Duration::from_secs(600);
 /// Partitions that are cut or loaded at the same time.
 const AT_ONCE: usize = 32;
-/// Begins the reason of each operation of this file, and tells it from those of operators.
+/// Begins the reason of each operation of this file, so it differs from those of operators.
 const LOST: &str = "records are lost: ";
 
 /// What has happened to the records.
