@@ -16,6 +16,7 @@ mod flush;
 mod real;
 mod sim;
 mod sim_file;
+pub(crate) mod unreadable;
 mod untouched;
 mod uring;
 mod writeback;

@@ -31,13 +31,13 @@ use walrus_types::batch::crc32c;
 
 use super::{
     entry,
-    segment::{StoreFailed, sizes::in_memory, unreadable::is_unreadable},
+    segment::{StoreFailed, sizes::in_memory},
     shared::Shared,
     small_file::{read, replace},
     unsynced::failed,
 };
 use crate::{
-    disk::Disk,
+    disk::{Disk, unreadable::is_unreadable},
     planted,
     wal::{AppendRefused, Done, Lsn},
 };

@@ -20,9 +20,8 @@ use super::{
     sizes::{in_file, in_memory},
     state::IndexFile,
     state_file,
-    unreadable::read_readable,
 };
-use crate::disk::{Aligned, DiskFile as _, OpenMode};
+use crate::disk::{Aligned, DiskFile as _, OpenMode, unreadable::read_readable};
 
 /// The size of one read, unless a batch is larger.
 const STEP_BYTES: usize = 1 << 20;

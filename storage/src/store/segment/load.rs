@@ -16,9 +16,14 @@ use super::{
     path::{self, FileKind},
     scan::{Log, Scanned},
     state::{IndexFile, Known, Work},
-    unreadable::{check_readable, is_unreadable},
 };
-use crate::{disk::DiskFile, store::Removal};
+use crate::{
+    disk::{
+        DiskFile,
+        unreadable::{check_readable, is_unreadable},
+    },
+    store::Removal,
+};
 
 impl Segment {
     /// Loads the segment's extent and index into memory if they are not there; may read the disk.

@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!  append.rs  cut.rs  read.rs  lookup.rs     operations for users
-//!  check.rs  unreadable.rs  reach.rs         find and heal damage; bad sectors; the record of ends
+//!  check.rs  reach.rs                        find and heal damage; the record of ends
 //!  load.rs  piece.rs  flush.rs  hold.rs      state on disk; the writers' side; current users
 //!  state.rs   index.rs  scan.rs              positions; the sparse index; checks of a batch
 //!  path.rs    index_file.rs  state_file.rs   names and byte formats
@@ -33,7 +33,6 @@ pub(crate) mod scan;
 pub(crate) mod sizes;
 pub(crate) mod state;
 pub(crate) mod state_file;
-pub(crate) mod unreadable;
 
 pub use check::{Boundary, Check, Checked, DamagedPart, SideFile};
 pub use error::{AppendError, CutError, ReadError, StoreFailed};

@@ -17,9 +17,11 @@ use super::{
     scan::{Judged, Log, judge},
     sizes::{in_file, in_memory},
     state::Work,
+};
+use crate::disk::{
+    DiskFile,
     unreadable::{is_unreadable, read_readable},
 };
-use crate::disk::DiskFile;
 
 /// The most that one read returns, unless a single batch is larger.
 pub const CHUNK_BYTES_MAX: usize = 1 << 20;

@@ -15,9 +15,8 @@ use walrus_types::{
 use super::{
     index::Spot,
     sizes::{in_file, in_memory},
-    unreadable::read_readable,
 };
-use crate::disk::DiskFile;
+use crate::disk::{DiskFile, unreadable::read_readable};
 
 /// The size of one read when a log is scanned.
 const WINDOW_BYTES: usize = 512 << 10;

@@ -1,4 +1,4 @@
-//! Reads a log in which the disk cannot read some sectors.
+//! Reads a file in which the disk cannot read some sectors.
 //!
 //! One such sector fails every read that includes it. So the pages are then read one by one, and those
 //! that fail again count as zeros. No checksum matches these, which makes them ordinary damage: the
@@ -6,24 +6,23 @@
 
 use std::io;
 
-use super::sizes::{in_file, in_memory};
-use crate::disk::{ALIGN_BYTES, DiskFile};
+use super::{ALIGN_BYTES, DiskFile};
 
 /// A disk on which more pages of one read fail is broken as a whole, and each attempt may take seconds.
 const UNREADABLE_PAGES_MAX: usize = 16;
 
 /// As [`DiskFile::read_at`], with zeros for the pages that the disk cannot read.
-pub(super) fn read_readable(file: &dyn DiskFile, buffer: &mut [u8], at: u64) -> io::Result<usize> {
+pub(crate) fn read_readable(file: &dyn DiskFile, buffer: &mut [u8], at: u64) -> io::Result<usize> {
     let first_error = match file.read_at(buffer, at) {
         Err(error) if is_unreadable(&error) => error,
         outcome => return outcome,
     };
-    let length = in_memory(file.len_bytes()?.saturating_sub(at).min(in_file(buffer.len())));
+    let length = at_most(file.len_bytes()?.saturating_sub(at), buffer.len());
     let mut unreadable_pages = 0;
     let mut done = 0;
     while done < length {
-        let position = at + in_file(done);
-        let to_page_end = ALIGN_BYTES - in_memory(position % in_file(ALIGN_BYTES));
+        let position = at + done as u64;
+        let to_page_end = ALIGN_BYTES - at_most(position % ALIGN_BYTES as u64, ALIGN_BYTES);
         let page = &mut buffer[done..length.min(done + to_page_end)];
         match file.read_at(page, position) {
             Ok(read) if read < page.len() => return Ok(done + read),
@@ -43,11 +42,11 @@ pub(super) fn read_readable(file: &dyn DiskFile, buffer: &mut [u8], at: u64) -> 
 }
 
 /// Whether the disk can read the bytes from `from` to `to`, which a scan has found damaged.
-pub(super) fn check_readable(file: &dyn DiskFile, from: u64, to: u64) -> io::Result<()> {
+pub(crate) fn check_readable(file: &dyn DiskFile, from: u64, to: u64) -> io::Result<()> {
     const STEP_BYTES: usize = 256 << 10;
     let mut buffer = vec![0; STEP_BYTES];
     for at in (from..to).step_by(STEP_BYTES) {
-        file.read_at(&mut buffer[..STEP_BYTES.min(in_memory(to - at))], at)?;
+        file.read_at(&mut buffer[..at_most(to - at, STEP_BYTES)], at)?;
     }
     Ok(())
 }
@@ -55,6 +54,10 @@ pub(super) fn check_readable(file: &dyn DiskFile, from: u64, to: u64) -> io::Res
 /// The errors of a bad sector, and of a file system whose own checksum does not match.
 pub(crate) fn is_unreadable(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(libc::EIO | libc::EBADMSG | libc::ENODATA))
+}
+
+fn at_most(bytes: u64, limit: usize) -> usize {
+    usize::try_from(bytes).map_or(limit, |bytes| bytes.min(limit))
 }
 
 #[cfg(test)]
@@ -73,11 +76,11 @@ mod tests {
 
     impl DiskFile for BadSectors {
         fn read_at(&self, buffer: &mut [u8], at: u64) -> io::Result<usize> {
-            let end = self.bytes.min(at + in_file(buffer.len()));
+            let end = self.bytes.min(at + buffer.len() as u64);
             if at < self.bad.end && self.bad.start < end {
                 return Err(io::Error::from_raw_os_error(self.errno));
             }
-            let length = in_memory(end.saturating_sub(at));
+            let length = at_most(end.saturating_sub(at), buffer.len());
             buffer[..length].fill(1);
             Ok(length)
         }
