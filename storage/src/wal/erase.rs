@@ -22,7 +22,10 @@ use super::{
     stale::{Piece, Stale},
 };
 use crate::{
-    disk::{AlignedBuffer, Disk},
+    disk::{
+        AlignedBuffer, Disk,
+        unreadable::{is_unreadable, read_readable},
+    },
     planted,
 };
 
@@ -174,12 +177,18 @@ impl Eraser {
         let file = self.disk.open_past_cache(&path_of(&self.dir, *file))?;
         let mut found = AlignedBuffer::zeroed(length);
         let mut blank = AlignedBuffer::zeroed(length);
-        file.read_at(&mut found[..length], bytes.start)?;
+        let is_readable = match file.read_at(&mut found[..length], bytes.start) {
+            Err(error) if is_unreadable(&error) => false,
+            read => read.map(|_bytes| true)?,
+        };
+        if !is_readable {
+            read_readable(&*file, &mut found[..length], bytes.start)?;
+        }
         if bytes.start == GROUPS_START && !planted::is("first-header-erased") {
             blank[..HEADER_BYTES].copy_from_slice(&found[..HEADER_BYTES]);
         }
         // After a restart most of the ring may be erased already.
-        if found[..length] == blank[..length] {
+        if is_readable && found[..length] == blank[..length] {
             return Ok(());
         }
         file.write_at(&blank[..length], bytes.start)?;

@@ -13,7 +13,7 @@ use super::{
     WalOpenError,
     ring::{FileHeader, Name, Shape, VERSION, check_shape, path_of},
 };
-use crate::disk::{ALIGN_BYTES, AlignedBuffer, Disk, DiskFile};
+use crate::disk::{ALIGN_BYTES, AlignedBuffer, Disk, DiskFile, unreadable::read_readable};
 
 /// The files of a ring. Those that were never created are `None`.
 #[derive(Debug)]
@@ -86,8 +86,12 @@ pub(crate) fn find(disk: &dyn Disk, dir: &Path) -> Result<Option<Ring>, WalOpenE
     }
     let Some(first) = found.first() else { return Ok(None) };
     let Some(shape) = found.iter().find_map(|candidate| candidate.shape) else {
+        let path = path_of(dir, first.index);
+        // A disk that reads nothing has failed as a whole, and its files may be intact.
+        let mut page = AlignedBuffer::zeroed(ALIGN_BYTES);
+        first.file.read_at(&mut page, 0).map_err(failed("reading", &path))?;
         let why = "its header is damaged, and so are those of all other files there".to_owned();
-        return Err(WalOpenError::NotOurs { path: path_of(dir, first.index), why });
+        return Err(WalOpenError::NotOurs { path, why });
     };
     let mut ring = Ring {
         shape,
@@ -107,7 +111,7 @@ fn examine(disk: &dyn Disk, dir: &Path, index: u32) -> Result<Candidate, WalOpen
     let file = disk.open_direct(&path).map_err(failed("opening", &path))?;
     let bytes = file.len_bytes().map_err(failed("measuring", &path))?;
     let mut page = AlignedBuffer::zeroed(ALIGN_BYTES);
-    let read = file.read_at(&mut page, 0).map_err(failed("reading", &path))?;
+    let read = read_readable(&*file, &mut page, 0).map_err(failed("reading", &path))?;
     let shape = match FileHeader::parse(&page[..read]) {
         FileHeader::Ours { shape, index: says } if says == index => {
             check_shape(&path, &shape, index)?;

@@ -15,14 +15,17 @@ use super::{
     format::Header,
     ring::{GROUPS_START, Shape},
 };
-use crate::disk::{ALIGN_BYTES, AlignedBuffer, DiskFile};
+use crate::disk::{
+    ALIGN_BYTES, AlignedBuffer, DiskFile,
+    unreadable::{is_unreadable, read_readable},
+};
 
 /// The size of one read.
 const WINDOW_BYTES: usize = 4 << 20;
 
 /// Reads one file, roughly in order.
 ///
-/// A missing file, or a missing part, reads as zeros, which are not a group.
+/// A missing file, a missing part and an unreadable sector read as zeros, which are not a group.
 #[derive(Debug)]
 pub(crate) struct Reader {
     file: Option<Arc<dyn DiskFile>>,
@@ -45,7 +48,7 @@ impl Load {
     fn read(&self) -> io::Result<AlignedBuffer> {
         let mut window = AlignedBuffer::zeroed(self.bytes);
         if let Some(file) = &self.file {
-            file.read_at(&mut window, self.at)?;
+            read_readable(&**file, &mut window, self.at)?;
         }
         Ok(window)
     }
@@ -137,9 +140,27 @@ impl Reader {
     pub(crate) fn first_header(&self) -> io::Result<Option<Header>> {
         let Some(file) = &self.file else { return Ok(None) };
         let mut page = AlignedBuffer::zeroed(ALIGN_BYTES);
-        file.read_at(&mut page, GROUPS_START)?;
+        read_readable(&**file, &mut page, GROUPS_START)?;
         let header = Header::parse(&page, self.shape.ring_id);
         Ok(header.filter(|header| GROUPS_START + u64::from(header.bytes) <= self.shape.file_bytes))
+    }
+
+    /// Whether the disk cannot read the page at `at`, or the group that begins there.
+    pub(crate) fn is_unreadable_at(&self, at: u64) -> io::Result<bool> {
+        let Some(file) = &self.file else { return Ok(false) };
+        let mut pages = AlignedBuffer::zeroed(ALIGN_BYTES);
+        let mut read = file.read_at(&mut pages, at);
+        if read.is_ok()
+            && let Some(header) = Header::parse(&pages, self.shape.ring_id)
+        {
+            let bytes = u64::from(header.bytes).min(self.shape.file_bytes.saturating_sub(at));
+            pages = AlignedBuffer::zeroed(length(bytes));
+            read = file.read_at(&mut pages, at);
+        }
+        match read {
+            Err(error) if is_unreadable(&error) => Ok(true),
+            other => other.map(|_bytes| false),
+        }
     }
 
     /// Calls `each` with every header from `at` on. Checks each page.

@@ -220,6 +220,7 @@ pub(crate) fn recover(
     };
     walk.enter(turn, GROUPS_START);
     while walk.step(replay)? {}
+    walk.report_lost_end()?;
     Ok(walk.end())
 }
 
@@ -502,16 +503,22 @@ impl Walk<'_> {
         places
     }
 
-    fn end(self) -> Recovered {
-        let leftovers = self.leftovers();
-        let Found { unconfirmed, groups, entries, bytes, cut, mut damage } = self.found;
-        // No later group reveals the loss of the newest file.
-        for turn in [self.turn, self.turn + 1] {
-            if self.ring.has_lost_file_of(turn) {
+    /// No later group reveals the loss of the newest ones. So the places where the next group could
+    /// be must exist, and be readable.
+    fn report_lost_end(&mut self) -> Result<(), WalOpenError> {
+        for (turn, at) in [(self.turn, self.at), (self.turn + 1, GROUPS_START)] {
+            let is_unreadable = self.open(turn).is_unreadable_at(at).map_err(self.reading(turn))?;
+            if is_unreadable || self.ring.has_lost_file_of(turn) {
                 let file = self.ring.path(turn).to_path_buf();
-                damage.push(Damage::of_lost_file(file, self.expected));
+                self.found.damage.push(Damage::of_lost_file(file, self.expected));
             }
         }
+        Ok(())
+    }
+
+    fn end(self) -> Recovered {
+        let leftovers = self.leftovers();
+        let Found { unconfirmed, groups, entries, bytes, cut, damage } = self.found;
         let made = self.ring.files.iter().take_while(|file| file.is_some()).count();
         let released = self.survey.released.min(self.expected);
         let start = Start {

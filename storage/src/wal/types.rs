@@ -236,7 +236,11 @@ impl fmt::Display for Damage {
         let Self { first, last, file, at, bytes: _, entries_intact, entries_named, entries_lost } =
             self;
         if *at == 0 {
-            return write!(f, "{} is lost, and may have had the newest entries", file.display());
+            return write!(
+                f,
+                "{} is lost, too short or unreadable, and may have had the newest entries",
+                file.display()
+            );
         }
         write!(f, "groups {first} to {last} in {} at {at} are damaged: ", file.display())?;
         write!(
