@@ -18,12 +18,7 @@
 //! All numbers are little-endian. A record has the number of the WAL's group that made it durable:
 //! a replay of older groups does not replace it.
 
-use std::{
-    collections::BTreeMap,
-    io,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, io, path::Path, sync::Arc};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -103,6 +98,8 @@ struct Records {
 pub(super) struct Saved {
     number: u64,
     pub(super) records: BTreeMap<u32, Durable>,
+    /// Both files are damaged.
+    pub(super) is_lost: bool,
 }
 
 impl Controls {
@@ -112,16 +109,16 @@ impl Controls {
     /// was deleted since. They get the lowest number: otherwise a replay of new records would take
     /// the old ones for newer.
     pub(super) fn recovered(mut saved: Saved, next: Lsn) -> (Self, bool) {
-        let mut is_new_wal = false;
+        let mut must_save = saved.is_lost;
         for (_, lsn) in saved.records.values_mut().filter(|(_, lsn)| *lsn >= next) {
             *lsn = Lsn::ZERO;
-            is_new_wal = true;
+            must_save = true;
         }
         let newest = saved.records.iter().map(|(key, (value, _))| (*key, value.clone())).collect();
         // The next checkpoint saves them again, because the replay may have brought newer values.
         let records =
             Records { newest, durable: saved.records, changed: true, saves: saved.number };
-        (Self { records: Mutex::new(records) }, is_new_wal)
+        (Self { records: Mutex::new(records) }, must_save)
     }
 
     pub(super) fn get(&self, key: u32) -> Option<Bytes> {
@@ -210,11 +207,10 @@ fn save(disk: &dyn Disk, dir: &Path, bytes: &[u8]) -> Result<(), StoreFailed> {
     disk.sync_dir(dir).map_err(|source| failed(dir, "flushed", source))
 }
 
-/// Reads the newer of the two files. One may be damaged. When both are, the records are lost, and
-/// the store must not open as if there were none.
+/// Reads the newer of the two files. One may be damaged.
 pub(super) fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Saved> {
     let mut best: Option<Saved> = None;
-    let mut damaged: Vec<PathBuf> = Vec::new();
+    let mut damaged = 0;
     for name in NAMES {
         let path = dir.join(name);
         let decoded = match read(disk, &path) {
@@ -228,20 +224,11 @@ pub(super) fn load(disk: &dyn Disk, dir: &Path) -> io::Result<Saved> {
                 best = Some(saved);
             }
             Some(_) => {}
-            None => damaged.push(path),
+            None => damaged += 1,
         }
     }
-    match (best, damaged.len()) {
-        (Some(saved), _) => Ok(saved),
-        (None, 2) => {
-            let what = "both files of control records are damaged, so the fences that this node has \
-                        confirmed are not known; restore controls.1 or controls.2, or replace the \
-                        node";
-            Err(io::Error::new(io::ErrorKind::InvalidData, what))
-        }
-        // The WAL is released only after the first save of both files.
-        (None, _) => Ok(Saved::default()),
-    }
+    // One damaged file alone loses nothing: the WAL is released only after the first save of both.
+    Ok(best.unwrap_or_else(|| Saved { is_lost: damaged == NAMES.len(), ..Saved::default() }))
 }
 
 fn encode(number: u64, records: &BTreeMap<u32, Durable>) -> Vec<u8> {
@@ -284,7 +271,7 @@ fn decode(bytes: &[u8]) -> Option<Saved> {
         records.insert(key, (Bytes::copy_from_slice(value), lsn));
         rest = &after[length..];
     }
-    rest.is_empty().then_some(Saved { number, records })
+    rest.is_empty().then_some(Saved { number, records, is_lost: false })
 }
 
 #[cfg(test)]

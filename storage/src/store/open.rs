@@ -101,41 +101,28 @@ fn open_with<D>(
 ) -> Result<(Writer, D, StoreOpened), StoreOpenError> {
     let started = Instant::now();
     config.check()?;
-    let io_error = |source| StoreOpenError::Io {
-        doing: "recovering the segments in",
-        path: dir.to_path_buf(),
-        source,
-    };
-    device.create_dir_all(dir).map_err(io_error)?;
+    let io_error = failed("recovering the segments in", dir);
+    device.create_dir_all(dir).map_err(&io_error)?;
     let migration = Migration::begin(Arc::clone(&device), dir, wal_dir)?;
     let disk = migration.disk_of_store();
     let files = OpenFiles::new(Arc::clone(&disk), dir.to_path_buf(), config.open_files_max);
-    let controls = control::load(&*disk, dir).map_err(|source| StoreOpenError::Io {
-        doing: "reading the control records in",
-        path: dir.to_path_buf(),
-        source,
-    })?;
-    let mut ends = reached::Saved::load(&*disk, dir);
-    // The owner may remove the WAL of a closed store: see `Store::note_missing_wal`.
-    if !wal::exists(&*disk, wal_dir).map_err(io_error)? {
-        ends.forget_wal(&*disk, dir).map_err(io_error)?;
-    }
+    let controls =
+        load_controls(&*disk, dir).map_err(failed("reading the control records in", dir))?;
+    let ends = load_ends(&*disk, dir, wal_dir).map_err(&io_error)?;
     let durable_below = ends.below;
     let mut replay = Replay::new(&disk, dir, &config, &files, controls, ends);
     let (wal, driver, mut wal_opened) = open_wal(device, &mut |entry| replay.take(&entry))?;
     migration.add_losses(&mut wal_opened);
-    let lost = lost_entries::note(&*disk, dir, &wal_opened, durable_below).map_err(io_error)?;
-    let mut finished = replay.finish(lost).map_err(io_error)?;
+    let lost = lost_entries::note(&*disk, dir, &wal_opened, durable_below).map_err(&io_error)?;
+    let mut finished = replay.finish(lost).map_err(&io_error)?;
     if wal_opened.next < durable_below {
-        finished.ends.forget_wal(&*disk, dir).map_err(io_error)?;
+        finished.ends.forget_wal(&*disk, dir).map_err(&io_error)?;
     }
     let ends = Ends::new(std::mem::take(&mut finished.ends));
-    let migrated = migration.finish(&finished.recovered).map_err(|source| StoreOpenError::Io {
-        doing: "migrating the kept files in",
-        path: dir.to_path_buf(),
-        source,
-    })?;
-    let (controls, is_new_wal) =
+    let migrated = migration
+        .finish(&finished.recovered)
+        .map_err(failed("migrating the kept files in", dir))?;
+    let (controls, must_save) =
         Controls::recovered(std::mem::take(&mut finished.controls), wal_opened.next);
     let progress = Progress::new(config.flush_bytes, finished.last);
     let direct = Arc::new(DirectQueue::new(wal.clone(), finished.last_removal));
@@ -151,24 +138,48 @@ fn open_with<D>(
         ends,
         inline,
     }));
-    if is_new_wal {
-        shared.save_controls().map_err(|failed| StoreOpenError::Io {
-            doing: "saving the control records in",
-            path: shared.dir.clone(),
-            source: io::Error::other(failed),
-        })?;
+    if must_save {
+        let saved = shared.save_controls().map_err(io::Error::other);
+        saved.map_err(failed("saving the control records in", dir))?;
     }
     let segments = finished.recovered.len();
     let bytes = finished.written;
-    let (writer, mut damage) = build(&shared, finished).map_err(|error| StoreOpenError::Io {
-        doing: "recovering the segments in",
-        path: shared.dir.clone(),
-        source: io::Error::other(error),
-    })?;
+    let (writer, mut damage) =
+        build(&shared, finished).map_err(io::Error::other).map_err(&io_error)?;
     damage.extend(migrated.hand_over(&shared));
     refresh_reserve(&shared);
     let opened = StoreOpened { wal: wal_opened, segments, bytes, damage, took: started.elapsed() };
     Ok((writer, driver, opened))
+}
+
+/// Lost control records count as lost entries, because the owner has promised something with them.
+fn load_controls(disk: &dyn Disk, dir: &Path) -> io::Result<control::Saved> {
+    let controls = control::load(disk, dir)?;
+    if controls.is_lost {
+        tracing::error!(dir = %dir.display(), "both files of control records are damaged");
+        lost_entries::create(disk, dir)?;
+    }
+    Ok(controls)
+}
+
+/// Without the record of ends, nothing shows whether a segment has lost its last batches.
+fn load_ends(disk: &dyn Disk, dir: &Path, wal_dir: &Path) -> io::Result<reached::Saved> {
+    let mut ends = reached::Saved::load(disk, dir);
+    if ends.is_lost {
+        tracing::error!(dir = %dir.display(), "both records of where open segments end are lost");
+        lost_entries::create(disk, dir)?;
+        // The next start must not report the same loss again.
+        ends.write_again(disk, dir)?;
+    }
+    // The owner may remove the WAL of a closed store: see `Store::note_missing_wal`.
+    if !wal::exists(disk, wal_dir)? {
+        ends.forget_wal(disk, dir)?;
+    }
+    Ok(ends)
+}
+
+fn failed(doing: &'static str, dir: &Path) -> impl Fn(io::Error) -> StoreOpenError {
+    move |source| StoreOpenError::Io { doing, path: dir.to_path_buf(), source }
 }
 
 /// Creates the handles of the recovered segments, and the writer that makes them durable.

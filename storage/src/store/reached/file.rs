@@ -51,14 +51,16 @@ pub(crate) struct Saved {
     pub(super) ends: BTreeMap<SegmentId, Reached>,
     /// The segments whose ends are in the files, and which the replay has deleted since.
     pub(super) forgotten: BTreeSet<SegmentId>,
+    /// There are files, but none can be used.
+    pub(crate) is_lost: bool,
 }
 
 impl Saved {
-    /// Reads the better of the two files. If neither can be used, no end is known, as in a directory
-    /// of an earlier version. That alone loses no record, so the store opens.
+    /// Reads the better of the two files. A directory of an earlier version has none.
     pub(crate) fn load(disk: &dyn Disk, dir: &Path) -> Self {
         let mut best = Self::default();
-        let mut best_bytes = Vec::new();
+        let mut best_bytes = None;
+        let mut has_unusable = false;
         for name in NAMES {
             let path = dir.join(name);
             let bytes = match small_file::read(disk, &path) {
@@ -66,21 +68,24 @@ impl Saved {
                 Ok(None) => continue,
                 Err(error) => {
                     warn_unusable(&path, &error);
+                    has_unusable = true;
                     continue;
                 }
             };
-            if bytes == best_bytes {
+            if best_bytes.as_ref() == Some(&bytes) {
                 continue;
             }
             let saved = decode(&bytes);
             if saved.number == 0 {
                 warn_unusable(&path, &io::Error::other("it is damaged"));
+                has_unusable = true;
             }
             if saved.number > best.number {
                 best = saved;
-                best_bytes = bytes;
+                best_bytes = Some(bytes);
             }
         }
+        best.is_lost = has_unusable && best.number == 0;
         best
     }
 
@@ -89,8 +94,13 @@ impl Saved {
         if self.below == Lsn::ZERO {
             return Ok(());
         }
-        self.number += 1;
         self.below = Lsn::ZERO;
+        self.write_again(disk, dir)
+    }
+
+    /// Replaces both files, durably.
+    pub(crate) fn write_again(&mut self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+        self.number += 1;
         replace_both(disk, dir, &encode_all(self.number, self.below, &self.ends))?;
         disk.sync_dir(dir)
     }

@@ -221,3 +221,21 @@ fn a_log_that_begins_again_after_a_close_is_not_taken_for_an_older_one() {
         assert_eq!(running.reached_end(id(0, 0, 1)), Some(30));
     }
 }
+
+#[test]
+fn damage_to_both_copies_of_the_ends_or_of_the_control_records_is_reported_once_as_lost_entries() {
+    for names in [["ends.1", "ends.2"], ["controls.1", "controls.2"]] {
+        let dir = tempfile::tempdir().unwrap();
+        let mut running = Running::open(dir.path());
+        running.append(id(0, 0, 1), 2);
+        running.driver.close(running.store).unwrap();
+        for name in names {
+            flip(&dir.path().join(name), 10);
+        }
+        let running = Running::open(dir.path());
+        assert!(running.store.has_lost_entries().unwrap(), "{names:?}");
+        running.store.forget_lost_entries().unwrap();
+        drop(running);
+        assert!(!Running::open(dir.path()).store.has_lost_entries().unwrap(), "{names:?}");
+    }
+}
