@@ -43,6 +43,7 @@ use crate::{
 };
 
 const DIRECT: &str = "a batch that was flushed in the segment's file is not intact there";
+const FILE_TOO_SHORT: &str = "the segment's file is shorter than the part that was flushed";
 
 /// The memory for batches before they are written.
 const BUFFERED_BYTES_MAX: u64 = 8 << 20;
@@ -57,6 +58,14 @@ pub struct Damage {
     /// known.
     pub to: Offset,
     pub why: &'static str,
+}
+
+impl Damage {
+    /// Whether the segment's file has lost these batches, and the WAL has only later ones.
+    #[must_use]
+    pub fn is_missing_in_file(&self) -> bool {
+        self.why == FILE_TOO_SHORT
+    }
 }
 
 /// The state of a replay.
@@ -445,8 +454,9 @@ impl<'a> Replay<'a> {
     }
 
     fn finish_segment(&mut self, id: SegmentId, segment: Recovering) -> io::Result<Recovered> {
-        let Recovering { file_bytes, first, end, index, sealed, was_cut, was_announced, .. } =
-            segment;
+        let Recovering {
+            file_bytes, first, mut end, index, sealed, was_cut, was_announced, ..
+        } = segment;
         let mut gaps = segment.gaps;
         let mut damage = Vec::new();
         // Most files need no further check.
@@ -465,8 +475,7 @@ impl<'a> Replay<'a> {
             let bytes = file.len_bytes()?;
             if file_bytes.unwrap_or(bytes) < first.position {
                 walrus_types::rare::Branch::ReplayFileTooShort.reached();
-                let why = "the segment's file is shorter than the part that was flushed";
-                gaps.push(Gap { from: None, to: first, why });
+                gaps.push(Gap { from: None, to: first, why: FILE_TOO_SHORT });
             }
             if bytes != end.position {
                 file.set_len_bytes(end.position)?;
@@ -475,7 +484,10 @@ impl<'a> Replay<'a> {
                 let limit = gap.to.position;
                 let log = Log { file: &*file, epoch: id.epoch, limit, end: Some(gap.to.offset) };
                 let from = gap.from.unwrap_or(Known::empty(id.base).end);
-                for hole in log.scan(from, &mut |_, _| {})?.holes {
+                let scanned = log.scan(from, &mut |_, _| {})?;
+                // A damaged entry in the WAL has no timestamp, but its batch in the file may.
+                end.max_before = end.max_before.max(scanned.end.max_before);
+                for hole in scanned.holes {
                     let from = hole.from;
                     let to = hole.to;
                     damage.push(Damage { segment: id, from, to, why: gap.why });

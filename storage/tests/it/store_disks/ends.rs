@@ -239,3 +239,26 @@ fn damage_to_both_copies_of_the_ends_or_of_the_control_records_is_reported_once_
         assert!(!Running::open(dir.path()).store.has_lost_entries().unwrap(), "{names:?}");
     }
 }
+
+#[test]
+fn the_file_of_another_partition_is_not_served_as_an_open_segment() {
+    // The batches of both have the same offsets, epoch and size, and differ in their timestamps.
+    for foreign_batches in [3, 5, 8] {
+        let dir = tempfile::tempdir().unwrap();
+        let own = id(0, 0, 1);
+        let other = id(1, 0, 1);
+        let mut running = Running::open(dir.path());
+        running.append(own, 5);
+        for base in (0..foreign_batches).map(|number| 3 * number) {
+            let batch = batch_of(other, base, 3, 200, 1_000 + base);
+            running.store.segment(other).append(batch, Box::new(drop)).unwrap();
+        }
+        running.driver.close(running.store).unwrap();
+        fs::copy(log_path(dir.path(), other), log_path(dir.path(), own)).unwrap();
+        let running = Running::open(dir.path());
+        let segment = running.store.segment(own);
+        assert_eq!(segment.load().unwrap().end, Offset(0), "{foreign_batches} batches");
+        assert!(segment.end().is_err(), "nothing may be appended to the file");
+        assert_eq!(running.store.take_short(), [(own, Offset(0))]);
+    }
+}

@@ -20,7 +20,7 @@ use walrus_host::{
 use walrus_metadata::{Feature, FeatureLevel};
 use walrus_storage::{
     disk::{Backend, Disk, FaultyDisk},
-    store::{Damage, Member, Store, StoreConfig, StoreOpened, Stores, WAL_FOLDER},
+    store::{Member, Store, StoreConfig, StoreOpened, Stores, WAL_FOLDER},
     wal::WalConfig,
 };
 use walrus_types::StorageId;
@@ -293,8 +293,8 @@ impl Site {
             Store::open_apart(device(&self.config, entry.number), &own, &wal, self.settings);
         let (store, opened) = opened.map_err(|why| DiskError(why.to_string()))?;
         log_opened(&entry.path, &opened);
-        let is_hole = |damage: &&Damage| damage.why == FILE_TOO_SHORT;
-        self.holes.lock().extend(opened.damage.iter().filter(is_hole).cloned());
+        let holes = opened.damage.iter().filter(|damage| damage.is_missing_in_file());
+        self.holes.lock().extend(holes.cloned());
         store.erase_wal();
         Ok((store, opened.wal.backend))
     }
@@ -357,9 +357,6 @@ pub fn store_settings(config: &StorageConfig) -> StoreConfig {
         ..others
     }
 }
-
-/// The [`Damage::why`] of batches that a file has lost before those in the write-ahead log.
-const FILE_TOO_SHORT: &str = "the segment's file is shorter than the part that was flushed";
 
 fn log_opened(disk: &Path, opened: &StoreOpened) {
     info!(
