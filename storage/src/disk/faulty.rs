@@ -238,6 +238,10 @@ impl DiskFile for FaultyFile {
         self.file.set_len_bytes(bytes)
     }
 
+    fn is_deleted(&self) -> io::Result<bool> {
+        self.file.is_deleted()
+    }
+
     fn fd(&self) -> Option<BorrowedFd<'_>> {
         self.file.fd()
     }

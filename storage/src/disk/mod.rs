@@ -240,6 +240,14 @@ pub trait DiskFile: fmt::Debug + Send + Sync + 'static {
     /// The error of the file system.
     fn set_len_bytes(&self, bytes: u64) -> io::Result<()>;
 
+    /// Whether the file has lost its last name, so that its bytes are lost when it is closed.
+    ///
+    /// # Errors
+    /// The error of the file system.
+    fn is_deleted(&self) -> io::Result<bool> {
+        Ok(false)
+    }
+
     /// The file descriptor, for flushes of many files. `None` for a simulated file.
     fn fd(&self) -> Option<BorrowedFd<'_>> {
         None

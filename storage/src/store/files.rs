@@ -105,6 +105,20 @@ impl OpenFiles {
         closed
     }
 
+    /// The segments whose logs are open here, and have lost their names.
+    pub(crate) fn deleted(&self) -> Vec<SegmentId> {
+        let mut logs = Vec::new();
+        {
+            let open = self.open.lock();
+            for id in open.used.values() {
+                logs.push((*id, Arc::clone(&open.files[id].0)));
+            }
+        }
+        // Without the lock, because this asks the file system about each.
+        logs.retain(|(_, file)| file.is_deleted().unwrap_or(false));
+        logs.into_iter().map(|(id, _)| id).collect()
+    }
+
     /// The number of open logs.
     pub(crate) fn count(&self) -> usize {
         self.open.lock().files.len()

@@ -352,6 +352,7 @@ fn wait_for_wal(shared: &Shared) -> Result<Lsn, StoreFailed> {
 /// durable.
 fn finish_writing(writer: &mut Writer) -> Result<(), StoreFailed> {
     writer.flush_all()?;
+    writer.restore_deleted();
     writer.store_indexes()?;
     let checkpoint = writer.begin_checkpoint()?.free_all();
     checkpoint.finish(writer.shared())

@@ -75,7 +75,7 @@ pub(crate) struct Shared {
     failed: OnceLock<StoreFailed>,
     pub(super) deletions: Deletions,
     pub(super) retained: Retained,
-    pub(super) quarantine: Quarantine,
+    pub(crate) quarantine: Quarantine,
     /// The kept files of 0.4.0 that this start could not account for.
     pub(super) left_files: Mutex<Vec<LeftFile>>,
     /// Segments in which loading, a read or the recovery has found damage; [`DAMAGED_MAX`] at most.

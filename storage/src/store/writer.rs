@@ -184,6 +184,11 @@ impl Writer {
             self.write_piece(segment, may_wait)?
         } {}
         let _writing = shared.writing.lock();
+        if segment.has_marks_to_write() {
+            // A sealed segment has no record of its end, so `restore_deleted` passes it over.
+            let _alone = segment.file_lock();
+            segment.try_to_restore();
+        }
         segment.record_end();
         self.write_state(segment)?;
         self.write_index(segment, IndexWhen::Worthwhile)
@@ -198,6 +203,10 @@ impl Writer {
         let id = segment.id();
         let shared = Arc::clone(&self.shared);
         let path = || path::file(&shared.dir, id, FileKind::Log);
+        if piece.unwritten_bytes() >= WITHOUT_CACHE_MIN.min(shared.config.flush_bytes) {
+            // Such a piece may be written through the name of the file.
+            segment.try_to_restore();
+        }
         let file = self.unsynced.log(&*shared.disk, &shared.files, &shared.dir, id)?;
         if let Some(cut) = piece.file_cut {
             let cut_off = |source| failed(&path(), "cut", source);
@@ -342,8 +351,25 @@ impl Writer {
         Ok(Checkpoint { below, unsynced: mem::take(&mut self.unsynced) })
     }
 
+    /// Restores the logs of open segments that somebody has deleted, and has sealed ones checked.
+    pub(super) fn restore_deleted(&self) {
+        let shared = &self.shared;
+        for id in shared.files.deleted() {
+            let segment = shared.segment(id);
+            let _writing = shared.writing.lock();
+            // A deletion by the store forgets the end first, so no such log comes back.
+            if shared.ends.get(id).is_some() {
+                let _alone = segment.file_lock();
+                segment.try_to_restore();
+            } else {
+                shared.note_damage(id);
+            }
+        }
+    }
+
     /// Frees the memory of segments that were not used since the last sweep.
     pub(super) fn sweep(&mut self) -> Result<(), StoreFailed> {
+        self.restore_deleted();
         self.recovered.clear();
         self.pages = PageWriter::default();
         self.loaded.sort_unstable();

@@ -131,6 +131,10 @@ impl DiskFile for SimOpenFile {
         self.state.lock().edit(&self.id, |file| file.set_len_sparse(bytes));
         Ok(())
     }
+
+    fn is_deleted(&self) -> io::Result<bool> {
+        Ok(!self.state.lock().has_name(&self.id))
+    }
 }
 
 impl fmt::Debug for SimOpenFile {

@@ -223,6 +223,8 @@ impl DirectWriter {
             let _not_deleted = shared.writing_directly.lock();
             let _alone = segment.file_lock();
             let Some(mut piece) = segment.take_pages(end) else { continue };
+            // Opening a deleted log by its name would split the segment between two files.
+            segment.try_to_restore();
             let path = path::file(&shared.dir, segment.id(), FileKind::Log);
             let bytes = piece.unwritten_bytes();
             let past_cache = self.write_rate.write(bytes, self.began.elapsed());

@@ -101,6 +101,11 @@ impl Segment {
     }
 
     fn check_up_to(self: &Arc<Self>, end: Spot, end_damaged: bool) -> Result<Check, ReadError> {
+        {
+            let _not_deleted = self.shared.writing.lock();
+            let _alone = self.file_lock();
+            self.restore_if_deleted().map_err(|source| self.io_error(source))?;
+        }
         let path = path::file(&self.shared.dir, self.id, FileKind::Log);
         let file = match self.shared.disk.open_direct(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
@@ -182,7 +187,7 @@ impl Segment {
             file.sync()?;
             disk.sync_dir(&path::partition_dir(dir, self.id.partition))
         });
-        // The open file may be one that was deleted by hand.
+        // The open file may be one that was deleted by hand since the check.
         self.shared.files.forget(self.id);
         written.map(|()| end).map_err(|source| self.io_error(source))
     }

@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!  append.rs  cut.rs  read.rs  lookup.rs     operations for users
-//!  check.rs  reach.rs                        find and heal damage; the record of ends
+//!  check.rs  restore.rs  reach.rs            damage; a deleted file; the record of ends
 //!  load.rs  piece.rs  flush.rs  hold.rs      state on disk; the writers' side; current users
 //!  state.rs   index.rs  scan.rs              positions; the sparse index; checks of a batch
 //!  path.rs    index_file.rs  state_file.rs   names and byte formats
@@ -29,6 +29,7 @@ pub(crate) mod path;
 mod piece;
 mod reach;
 mod read;
+mod restore;
 pub(crate) mod scan;
 pub(crate) mod sizes;
 pub(crate) mod state;

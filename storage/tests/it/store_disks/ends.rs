@@ -262,3 +262,37 @@ fn the_file_of_another_partition_is_not_served_as_an_open_segment() {
         assert_eq!(running.store.take_short(), [(own, Offset(0))]);
     }
 }
+
+#[test]
+fn a_log_that_is_deleted_while_it_is_open_is_written_again_with_all_its_batches() {
+    type Case = (&'static str, fn(&Path));
+    let cases: [Case; 3] = [
+        ("the file", |log| fs::remove_file(log).unwrap()),
+        ("the directory", |log| fs::remove_dir_all(log.parent().unwrap()).unwrap()),
+        ("replaced", |log| {
+            fs::write(log.with_extension("other"), "something else").unwrap();
+            fs::rename(log.with_extension("other"), log).unwrap();
+        }),
+    ];
+    for (what, delete) in cases {
+        for is_sealed in [false, true] {
+            let dir = tempfile::tempdir().unwrap();
+            let id = id(0, 0, 1);
+            let mut running = Running::open(dir.path());
+            running.append(id, 4);
+            running.release_log();
+            delete(&log_path(dir.path(), id));
+            running.append(id, 3);
+            if is_sealed {
+                running.store.segment(id).seal(Offset(21)).unwrap();
+            }
+            running.release_log();
+            running.driver.close(running.store).unwrap();
+            let running = Running::open(dir.path());
+            let batches = read_all(&running.store.segment(id), Offset(0), 1000);
+            assert_eq!(batches.len() as u64, 7 * BATCH, "{what}, sealed: {is_sealed}");
+            let quarantined = running.store.quarantined().unwrap().len();
+            assert_eq!(quarantined, usize::from(what == "replaced"), "{what}");
+        }
+    }
+}

@@ -127,4 +127,8 @@ impl DiskFile for OpenFile {
         self.replace_sectors(bytes..u64::MAX);
         self.file.set_len_bytes(bytes)
     }
+
+    fn is_deleted(&self) -> io::Result<bool> {
+        self.file.is_deleted()
+    }
 }
