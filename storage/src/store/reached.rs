@@ -49,6 +49,8 @@ pub struct Reached {
     /// The greatest offset of [`Segment::note_committed`](crate::segment::Segment::note_committed),
     /// but at most `end`.
     pub committed: Offset,
+    /// The segment was truncated since, so other batches may have taken the place of these.
+    pub was_truncated: bool,
 }
 
 impl Reached {
@@ -112,6 +114,7 @@ impl Ends {
             bytes: end.position,
             max_timestamp: end.max_before,
             committed: before.map_or(id.base, |before| before.committed),
+            was_truncated: false,
         };
         known.ends.insert(id, reached);
         known.changed.insert(id);
@@ -124,6 +127,15 @@ impl Ends {
         let committed = committed.min(reached.end);
         if committed > reached.committed {
             reached.committed = committed;
+            known.changed.insert(id);
+        }
+    }
+
+    /// Records that the segment's file was truncated. The end stays.
+    pub(crate) fn note_truncation(&self, id: SegmentId) {
+        let known = &mut *self.known.lock();
+        if let Some(reached) = known.ends.get_mut(&id) {
+            reached.was_truncated = true;
             known.changed.insert(id);
         }
     }

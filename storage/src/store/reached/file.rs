@@ -11,8 +11,8 @@
 //!         36 i64 end · 44 u64 bytes · 52 i64 greatest timestamp · 60 i64 committed
 //! ```
 //!
-//! All numbers are little-endian. A record with 0 bytes forgets its segment. Versions before 0.5
-//! ignore the files.
+//! All numbers are little-endian. A record with 0 bytes forgets its segment, and the highest bit of
+//! the bytes says that the segment was truncated. Versions before 0.5 ignore the files.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -41,6 +41,7 @@ const COUNT_AT: usize = 24;
 const HEADER_BYTES: usize = 28;
 const RECORD_BYTES: usize = 68;
 const CRC_BYTES: usize = 4;
+const TRUNCATED: u64 = 1 << 63;
 
 /// What the files have.
 #[derive(Debug, Default)]
@@ -167,6 +168,7 @@ impl Block {
             bytes: 0,
             max_timestamp: TimestampMs::NONE,
             committed: id.base,
+            was_truncated: false,
         };
         let reached = reached.unwrap_or(&nothing);
         let bytes = &mut self.bytes;
@@ -176,7 +178,11 @@ impl Block {
         bytes.put_i32_le(id.epoch.0);
         bytes.put_u32_le(id.revision);
         bytes.put_i64_le(reached.end.0);
-        bytes.put_u64_le(reached.bytes);
+        bytes.put_u64_le(if reached.was_truncated {
+            reached.bytes | TRUNCATED
+        } else {
+            reached.bytes
+        });
         bytes.put_i64_le(reached.max_timestamp.0);
         bytes.put_i64_le(reached.committed.0);
         self.records += 1;
@@ -238,9 +244,12 @@ fn decode_record(mut record: &[u8]) -> (SegmentId, Reached) {
         epoch: Epoch(record.get_i32_le()),
         revision: record.get_u32_le(),
     };
+    let end = Offset(record.get_i64_le());
+    let bytes = record.get_u64_le();
     let reached = Reached {
-        end: Offset(record.get_i64_le()),
-        bytes: record.get_u64_le(),
+        end,
+        bytes: bytes & !TRUNCATED,
+        was_truncated: bytes & TRUNCATED != 0,
         max_timestamp: TimestampMs(record.get_i64_le()),
         committed: Offset(record.get_i64_le()),
     };
@@ -259,7 +268,13 @@ mod tests {
 
     fn reached(end: i64) -> Reached {
         let max_timestamp = TimestampMs(9);
-        Reached { end: Offset(end), bytes: 500, max_timestamp, committed: Offset(71) }
+        Reached {
+            end: Offset(end),
+            bytes: 500,
+            max_timestamp,
+            committed: Offset(71),
+            was_truncated: true,
+        }
     }
 
     fn block(number: u64, records: &[(i32, Option<i64>)]) -> Vec<u8> {

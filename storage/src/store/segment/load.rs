@@ -174,7 +174,8 @@ impl Segment {
     /// often have the same base offset and epoch, so each batch of a misplaced file looks right.
     fn is_foreign(&self, log: &Log<'_>, scanned: &Scanned) -> io::Result<bool> {
         let Some(reached) = self.shared.ends.get(self.id) else { return Ok(false) };
-        if scanned.end.offset <= reached.end && reached.agrees_with(scanned.end) {
+        let agrees = scanned.end.offset <= reached.end && reached.agrees_with(scanned.end);
+        if agrees || reached.was_truncated {
             return Ok(false);
         }
         // The first scan has trusted the index, which may be wrong itself.

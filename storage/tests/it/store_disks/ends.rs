@@ -296,3 +296,19 @@ fn a_log_that_is_deleted_while_it_is_open_is_written_again_with_all_its_batches(
         }
     }
 }
+
+#[test]
+fn other_batches_in_the_place_of_truncated_ones_are_the_segments_own() {
+    let dir = tempfile::tempdir().unwrap();
+    let id = id(0, 0, 1);
+    let mut running = Running::open(dir.path());
+    running.append(id, 3);
+    running.release_log();
+    let segment = running.store.segment(id);
+    segment.truncate(Offset(3), Box::new(drop)).unwrap();
+    segment.append(batch_of(id, 3, 6, 900, 1_000), Box::new(drop)).unwrap();
+    drop(segment);
+    running.release_log();
+    drop(running);
+    assert_eq!(Running::open(dir.path()).store.segment(id).end().unwrap(), Offset(9));
+}
