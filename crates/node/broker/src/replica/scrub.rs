@@ -1,5 +1,5 @@
-//! Checks one sealed segment on this disk, and replaces its damaged batches by those of another
-//! replica or of the bucket. Intact batches are not copied. An index that is damaged or lacks the
+//! Checks one sealed segment on this disk, and replaces its damaged batches by those in memory, of
+//! another replica or of the bucket. Intact batches are not copied. An index that is damaged or lacks the
 //! digest is written again, and `scrub/state.rs` does that for the producer state.
 
 mod state;
@@ -14,7 +14,7 @@ use walrus_storage::segment::{
     Boundary, CHUNK_BYTES_MAX, Check, Checked, DamagedPart, Extent, Purpose, ReadError, Segment,
     SideFile,
 };
-use walrus_types::{Offset, SegmentId, batch, hash::Hasher};
+use walrus_types::{Offset, SegmentId, batch, hash::Hasher, planted};
 
 use super::{
     Pace, Replicas,
@@ -54,6 +54,8 @@ pub enum Scrubbed {
 /// Where intact batches come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Source {
+    /// The hot tail and the page cache of this node, which a check does not read.
+    Memory,
     Replica(ReplicaId),
     Bucket(Object),
     /// The tails in the bucket, while it lacks the segment's object.
@@ -63,6 +65,7 @@ pub enum Source {
 impl fmt::Display for Source {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Self::Memory => f.write_str("its memory"),
             Self::Replica(replica) => replica.node.fmt(f),
             Self::Bucket(_) | Self::Tails => f.write_str("the bucket"),
         }
@@ -166,8 +169,21 @@ impl Replicas {
             let end = extent.end;
             return Ok(if has_end { Scrubbed::NotYet } else { Scrubbed::Truncated { end } });
         }
+        self.heal_sealed(&segment, sealed, extent, pace, read).await
+    }
+
+    /// Checks a segment that is sealed on this disk, and tries one source after the other.
+    async fn heal_sealed(
+        &self,
+        segment: &Arc<Segment>,
+        sealed: &Sealed,
+        extent: Extent,
+        pace: &mut Pace,
+        read: Read<'_>,
+    ) -> Result<Scrubbed, PeerError> {
+        let id = segment.id();
         let digest = sealed.digest.or(extent.digest.map(Digest::from));
-        let Some(parts) = check(&segment, extent, digest, pace, read).await? else {
+        let Some(parts) = check(segment, extent, digest, pace, read).await? else {
             return Ok(Scrubbed::NotYet);
         };
         let (Some(first), Some(last)) = (parts.first(), parts.last()) else {
@@ -179,36 +195,51 @@ impl Replicas {
         let mut left = parts;
         let mut sources = self.other_replicas(sealed);
         sources.extend(self.in_bucket(id));
-        for source in &sources {
-            // Batches with valid checksums are replaced only by those that have the digest.
-            if let Some(digest) = digest
-                && left == [whole(id, extent)]
-                && let Err(why) = self.has_digest(id, extent.end, *source, digest).await
+        if !planted::is("memory-heals-nothing") && is_readable(segment, &left).await? {
+            sources.insert(0, Source::Memory);
+        }
+        for source in sources {
+            if left == [whole(id, extent)]
+                && let Err(why) = self.prepare_overwrite(id, extent.end, source, digest).await
             {
                 refusals.push(format!("{source}: {why}"));
                 continue;
             }
-            if left == [whole(id, extent)]
-                && let Err(why) = self.save_before_overwrite(id).await
-            {
-                refusals.push(format!("its records cannot be put into the quarantine: {why}"));
-                break;
-            }
             let mut copied = Ok(());
             for part in &left {
                 // Each part may be intact on another replica.
-                copied = copied.and(self.heal(&segment, *part, *source).await);
+                copied = copied.and(self.heal(segment, *part, source).await);
             }
-            left = check(&segment, extent, digest, pace, read).await?.unwrap_or(left);
+            left = check(segment, extent, digest, pace, read).await?.unwrap_or(left);
             if left.is_empty() {
                 self.note_unhealed(id, &[]);
-                return Ok(Scrubbed::Healed { offsets, source: *source });
+                return Ok(Scrubbed::Healed { offsets, source });
             }
             let why = copied.err().map_or(OTHER_DIGEST.into(), |why| why.to_string());
             refusals.push(format!("{source}: {why}"));
         }
         self.note_unhealed(id, &left);
         Ok(Scrubbed::Damaged { offsets, why: why_unhealed(&refusals) })
+    }
+
+    /// Must succeed before a whole segment is overwritten, whose batches may have valid checksums.
+    /// Only those with the right digest replace them.
+    async fn prepare_overwrite(
+        &self,
+        id: SegmentId,
+        end: Offset,
+        source: Source,
+        digest: Option<Digest>,
+    ) -> Result<(), PeerError> {
+        if let Some(digest) = digest {
+            self.has_digest(id, end, source, digest).await?;
+        }
+        if source == Source::Memory {
+            return Ok(());
+        }
+        self.save_before_overwrite(id).await.map_err(|why| {
+            PeerError::Failed(format!("the damaged copy cannot be put into the quarantine: {why}"))
+        })
     }
 
     /// The damage of an only replica that lacks its last records, unless the bucket gives them. Its
@@ -317,6 +348,15 @@ impl Replicas {
         Range { start: from, end: to }: Range<Offset>,
     ) -> Result<Bytes, PeerError> {
         let source = match source {
+            Source::Memory => {
+                let own = self.store.segment(segment);
+                let chunk = on_disk(&own, move |own| own.read(from, to, CHUNK_BYTES_MAX)).await?;
+                return if chunk.total == 0 {
+                    Err(lacks(from))
+                } else {
+                    Ok(chunk.bytes.concat().into())
+                };
+            }
             Source::Replica(replica) => replica,
             Source::Bucket(object) => return self.batches_in_bucket(object, from..to).await,
             Source::Tails => {
@@ -330,6 +370,15 @@ impl Replicas {
         let batches = self.sources.read(address, Wanted::Batches(request)).await?;
         if batches.is_empty() { Err(lacks(from)) } else { Ok(batches) }
     }
+}
+
+/// Whether an ordinary read still gets the start of any of these parts.
+async fn is_readable(segment: &Arc<Segment>, parts: &[DamagedPart]) -> Result<bool, PeerError> {
+    let parts = parts.to_vec();
+    on_disk(segment, move |segment| {
+        Ok(parts.iter().any(|part| segment.read(part.from.offset, part.to.offset, 1).is_ok()))
+    })
+    .await
 }
 
 fn why_unhealed(refusals: &[String]) -> String {

@@ -40,21 +40,6 @@ const HARMS: [FileHarm; 8] = [
 const STATES: [Meanwhile; 4] =
     [Meanwhile::Running, Meanwhile::Stopped, Meanwhile::Killed, Meanwhile::PowerCut];
 
-/// The damage that Walrus does not survive yet. Ordinary seeds leave it out, and `--damage` draws it.
-fn is_not_survived_yet(event: &Event) -> bool {
-    let Action::Scene(Scene::DamageFiles { script, plan }) = &event.action else { return false };
-    plan.strikes.iter().any(|strike| {
-        let FileDamage { files, harm, .. } = strike.damage;
-        // The node does not start, and names no way out.
-        let is_unreadable_log = files == Files::WriteAheadLog && harm == FileHarm::UnreadableSector;
-        // The node still serves the batch from memory, so it neither heals nor gives up the damage.
-        let is_behind_memory = script.replicas == 1
-            && strike.meanwhile == Meanwhile::Running
-            && files.are_of_segments();
-        is_unreadable_log || is_behind_memory
-    })
-}
-
 /// A quarter of the seeds get the scene that they have with `--damage`, and a quarter get damage to
 /// replicas. Both have their own numbers, so they change no other event of a seed.
 pub(super) fn draw_events(scenario: &Scenario) -> Vec<Event> {
@@ -71,7 +56,6 @@ pub(super) fn draw_events(scenario: &Scenario) -> Vec<Event> {
             events.push(Event { at_ms, trigger: None, action: Action::Fault(fault) });
         }
     }
-    events.retain(|event| !is_not_survived_yet(event));
     events
 }
 
