@@ -33,6 +33,11 @@ impl Progress {
         Self { vote: self.vote.max(other.vote), last: self.last.max(other.last) }
     }
 
+    /// The index of the last entry; `None` for an empty log.
+    pub fn last_index(self) -> Option<u64> {
+        self.last.map(|last| last.index)
+    }
+
     /// Orders members by how new their logs are.
     pub fn log_end(self) -> impl Ord {
         self.last

@@ -8,6 +8,7 @@
 //!                 manifests.rs  and the part of their chains that only the bucket has
 //!  the controller snapshots.rs  the metadata
 //!                 sweeper.rs    deletes what no restore needs
+//!                 set_back.rs   stops all of this if the bucket is newer than the metadata
 //!                 follow.rs     in a read-only cluster, instead of all the others
 //! ```
 
@@ -19,6 +20,7 @@ pub mod lost_tails;
 mod manifests;
 pub mod placed;
 pub mod reclaim;
+mod set_back;
 mod snapshots;
 mod sweeper;
 mod tails;

@@ -14,7 +14,7 @@ use walrus_types::{ClusterId, SegmentId};
 
 use super::{
     common::{CHECKS_AT_ONCE, propose},
-    contents, snapshots,
+    contents, set_back, snapshots,
 };
 use crate::{
     Broker,
@@ -32,6 +32,7 @@ pub(super) async fn check(
     folder: ClusterId,
 ) -> Result<Claim, BucketFailure> {
     let me = broker.identity.cluster;
+    set_back::check(broker, bucket).await?;
     match claims::check(bucket, folder, me).await {
         Err(BucketFailure::NoClaim) => {}
         decided => return decided,
@@ -55,6 +56,7 @@ pub async fn take(
     folder: ClusterId,
 ) -> Result<Claim, BucketFailure> {
     let me = broker.identity.cluster;
+    set_back::check(broker, bucket).await?;
     match claims::check(bucket, folder, me).await {
         Err(BucketFailure::NoClaim) => {}
         decided => return decided,

@@ -12,7 +12,7 @@ use walrus_backup::{
 use walrus_bucket::{Bucket, Listed};
 use walrus_types::{ClusterId, TopicId, planted};
 
-use super::{common::Backup, contents};
+use super::{common::Backup, contents, set_back};
 use crate::{
     Broker,
     bucket::{BucketFailure, claims},
@@ -51,6 +51,7 @@ pub async fn purge(
 ) -> Result<usize, BucketFailure> {
     let bucket = broker.bucket.store()?;
     let me = broker.identity.cluster;
+    set_back::check(broker, &bucket).await?;
     check_claim(&bucket, me, me).await?;
     for topic in topics {
         bucket.put(&format!("{}/{topic}", Area::Purged.of(me)), vec!["purged".into()]).await?;

@@ -136,7 +136,10 @@ async fn upload_all(
     while let Some((id, result)) = uploads.next().await {
         let why = match result {
             Ok(()) => continue,
-            Err(why @ (BucketFailure::Store(_) | BucketFailure::TakenOver(_))) => return Err(why),
+            Err(
+                why
+                @ (BucketFailure::Store(_) | BucketFailure::TakenOver(_) | BucketFailure::Ahead),
+            ) => return Err(why),
             Err(BucketFailure::Damaged { damage, .. }) => {
                 walrus_types::rare::Branch::UploadFindsDamage.reached();
                 warn!(segment = %id, %damage, "a damaged replica is not uploaded; the scrubber heals it");

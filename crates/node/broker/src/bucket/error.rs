@@ -24,6 +24,13 @@ pub enum BucketFailure {
          directory is mounted), walrusctl bucket check takes the claim again"
     )]
     NoClaim,
+    #[error(
+        "the bucket has newer data than this node, whose disk has gone back in time, so nothing is \
+         written or deleted there; to get the newer data, stop this node and run walrusctl cluster \
+         restore on an empty one; to keep this node as it is, give it a new bucket with walrusctl \
+         bucket replace URL"
+    )]
+    Ahead,
     /// This node's disk, or another node, did not give what was needed.
     #[error("{0}")]
     Local(String),

@@ -76,6 +76,8 @@ pub struct ClusterBucket {
     view: Mutex<BucketView>,
     /// Why each kind of write has failed, until it succeeds again.
     problems: Mutex<BTreeMap<&'static str, String>>,
+    /// Whether this process has compared its metadata with the bucket's. Later snapshots are its own.
+    pub(crate) is_compared: tokio::sync::Mutex<bool>,
     /// For each partition that this broker leads.
     pub(crate) sent: Mutex<BTreeMap<TopicPartition, Sent>>,
     /// For partitions of `__consumer_offsets`: where a rewritten state begins and ends. The log
@@ -97,6 +99,7 @@ impl ClusterBucket {
             unreadable: Mutex::default(),
             view: Mutex::default(),
             problems: Mutex::default(),
+            is_compared: tokio::sync::Mutex::default(),
             sent: Mutex::default(),
             rewritten: Mutex::default(),
         })

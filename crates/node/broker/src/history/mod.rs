@@ -92,6 +92,8 @@ pub struct History {
     process: Uuid,
     /// The evidence, if the node was unproven at its start.
     doubt_at_start: Option<String>,
+    /// What this node knew of the quorum at its start.
+    standing_at_start: Standing,
     dir: PathBuf,
     disks: Arc<Disks>,
     quorum: Quorum,
@@ -157,6 +159,7 @@ impl History {
             broker_epoch,
             process: random::uuid(),
             doubt_at_start: None,
+            standing_at_start: quorum.standing(),
             dir,
             disks,
             quorum,
@@ -223,6 +226,17 @@ impl History {
         let metadata = self.has_other_voters(&self.quorum.standing());
         let abandoned = Some(Mark { broker_epoch: known, count: u64::MAX });
         self.suspect(Doubt { metadata, abandoned, ..Doubt::of_records(why) });
+    }
+
+    /// The last index that the metadata log had at the start, if this node is the only voter and was
+    /// then. No version of the metadata from before this start can be newer.
+    pub(crate) fn last_index_if_alone(&self) -> Option<u64> {
+        let is_alone = |standing: &Standing| standing.voters == [[self.me]];
+        if is_alone(&self.standing_at_start) && is_alone(&self.quorum.standing()) {
+            self.standing_at_start.progress.last_index()
+        } else {
+            None
+        }
     }
 
     /// What this node has to prove.

@@ -131,6 +131,7 @@ impl From<BucketFailure> for Failed {
             | BucketFailure::Damaged { .. }
             | BucketFailure::TakenOver(_)
             | BucketFailure::NoClaim
+            | BucketFailure::Ahead
             | BucketFailure::Propose(ProposeError::NotFinalised { .. })
             | BucketFailure::Refused(_) => Self(ApiError::new(Code::Refused, text)),
             BucketFailure::Store(BucketError::NotFound(_)) => Self::new(

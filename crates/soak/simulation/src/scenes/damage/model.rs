@@ -74,15 +74,20 @@ impl Model {
         if blow.is_running {
             self.void.extend(released_unawares(blow));
         }
+        self.first_blow_at.get_or_insert(blow.at);
+        self.harmed_nodes.insert(blow.node);
+        self.has_spared_a_replica = self.harmed_nodes.len() == 1 && blow.replicas > 1;
+        self.evidence = self.evidence.min(self.evidence_after(blow));
+        if self.evidence == Evidence::Nothing && !self.has_spared_a_replica {
+            // A node that misses nothing takes nothing from the bucket. Only a restore does.
+            let in_bucket = blow.after.iter().filter(|found| found.place.node.is_none());
+            self.void.extend(in_bucket.map(|found| found.place.clone()));
+        }
         let after = self.with_copies(&blow.after, blow.metadata);
         let doomed: Vec<_> = before.difference(&after).copied().collect();
         let offsets: Vec<_> = doomed.iter().map(|mark| mark.offset).collect();
         tracing::info!(node = %blow.node, ?offsets, "these offsets have no intact copy any more");
         self.doomed.extend(doomed);
-        self.first_blow_at.get_or_insert(blow.at);
-        self.harmed_nodes.insert(blow.node);
-        self.has_spared_a_replica = self.harmed_nodes.len() == 1 && blow.replicas > 1;
-        self.evidence = self.evidence.min(self.evidence_after(blow));
     }
 
     fn evidence_after(&self, blow: &Blow<'_>) -> Evidence {

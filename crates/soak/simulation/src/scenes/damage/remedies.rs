@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, rc::Rc};
 
-use walrus_admin_api::plan::Wanted;
+use walrus_admin_api::{bucket::TaskRequest, plan::Wanted};
 use walrus_config::{RecoverCommand, StorageOutput};
 use walrus_types::{NodeId, PartitionIndex};
 
@@ -25,6 +25,7 @@ pub(super) enum Remedy {
     },
     /// `walrusd recover`, with all nodes as survivors.
     Recover,
+    ReplaceBucket,
 }
 
 impl Remedy {
@@ -40,6 +41,9 @@ impl Remedy {
         if text.contains("walrusd recover --") {
             remedies.push(Self::Recover);
         }
+        if text.contains("walrusctl bucket replace URL") {
+            remedies.push(Self::ReplaceBucket);
+        }
         remedies
     }
 
@@ -48,6 +52,7 @@ impl Remedy {
             Self::GiveUp { .. } => "segment give-up",
             Self::UnsafeSeal { .. } => "segment unsafe-seal",
             Self::Recover => "recover",
+            Self::ReplaceBucket => "bucket replace",
         }
     }
 
@@ -56,10 +61,18 @@ impl Remedy {
             Self::GiveUp { topic, partition } => Wanted::GiveUpSegments { topic, partition },
             Self::UnsafeSeal { topic, partition } => Wanted::UnsafeSeal { topic, partition },
             Self::Recover => return recover(&site.cluster.nodes()).await,
+            Self::ReplaceBucket => return replace_bucket(site).await,
         };
         Box::pin(site.carry_out(&wanted)).await?;
         Ok(())
     }
+}
+
+/// Another prefix in the same store counts as another bucket.
+async fn replace_bucket(site: &Site) -> Result<(), String> {
+    let url = format!("s3://{}/after-{}", site.cluster.bucket_name(), site.run.now().as_millis());
+    site.task(&TaskRequest::Replace { url: Some(url), discard: false, only_plan: false }).await?;
+    Ok(())
 }
 
 /// The steps of `docs/recovery.md` for several survivors. Only the one with the newest metadata
