@@ -31,6 +31,7 @@ mod key_set;
 pub mod listeners;
 mod log_tail;
 pub mod logging;
+mod lost_identity;
 pub mod notify;
 mod own_metadata;
 pub mod registration;

@@ -59,7 +59,7 @@ pub enum DataDirError {
     },
     /// The contents of the file are damaged.
     #[error(
-        "{path:?} is damaged: {why}\n  next: restore the file from a backup; the data of the node was not changed"
+        "{path:?} is damaged: {why}\n  next: restore the file from a backup, or replace this node if others have its records (\"Replace a lost disk\" in docs/runbooks.md); the data of the node was not changed"
     )]
     Damaged { path: PathBuf, why: String },
     /// The node has registered in a cluster, but its metadata log is missing. Continuing would

@@ -138,6 +138,29 @@ impl Marks {
         new.write(&dir.join("user_data"))
     }
 
+    /// Gives a node that has lost all copies new ones, by which it is unproven. `last` is its broker
+    /// epoch in its own metadata, which may be old.
+    ///
+    /// # Errors
+    /// The directory cannot be written.
+    pub fn replace_lost(
+        dir: &Path,
+        owner: ReplicaId,
+        cluster: ClusterId,
+        last: BrokerEpoch,
+        has_other_voters: bool,
+    ) -> io::Result<()> {
+        let why = "it has lost its marks together with its identity".to_owned();
+        let new = Self {
+            sequence: 1,
+            past: Past::starting_with(BrokerEpoch(last.0.saturating_add(BROKER_EPOCH_JUMP))),
+            has_other_voters,
+            doubt: Doubt { metadata: has_other_voters, ..Doubt::of_records(why) },
+            ..Self::new(owner, cluster)
+        };
+        new.write(dir)
+    }
+
     /// The last broker epoch that the node is known to have registered.
     pub(crate) fn last_broker_epoch(&self) -> BrokerEpoch {
         let last = self.past.mark().max(self.doubt.abandoned);
