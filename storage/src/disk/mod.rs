@@ -36,6 +36,7 @@ pub use faulty::{DiskFault, DiskFaults, FaultyDisk};
 pub use flush::sync_dir;
 pub use real::{Backend, RealDisk};
 pub use sim::{SimDisk, SimFaults, SimOpenFile};
+pub use unreadable::is_unreadable;
 pub use untouched::UntouchedDisk;
 
 /// How a file is opened.

@@ -52,7 +52,8 @@ pub(crate) fn check_readable(file: &dyn DiskFile, from: u64, to: u64) -> io::Res
 }
 
 /// The errors of a bad sector, and of a file system whose own checksum does not match.
-pub(crate) fn is_unreadable(error: &io::Error) -> bool {
+#[must_use]
+pub fn is_unreadable(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(libc::EIO | libc::EBADMSG | libc::ENODATA))
 }
 

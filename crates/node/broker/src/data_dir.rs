@@ -7,7 +7,7 @@
 //!     identity.json              format, node, storage id, cluster; written when they become known
 //!     admin                      the address of the admin port, for health checks on this machine
 //!     run.json                   broker epoch, boot id, whether the last stop was clean
-//!     disks.json                 further disks and logs, if there are any: `disks/list.rs`
+//!     disks.json, and a copy     further disks and logs, if there are any: `disks/list.rs`
 //!     marks                      how far the node has come: `marks.rs`; other directories have copies
 //!     witnessed                  how far other nodes have come: `history/keep.rs` of the broker
 //!     clock                      the last known time: `clock.rs` of the broker

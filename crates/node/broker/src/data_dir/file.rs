@@ -7,6 +7,7 @@ use std::{
 
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use walrus_host::fs::{self, File, OpenOptions};
+use walrus_storage::disk::is_unreadable;
 use walrus_types::batch::crc32c;
 
 use super::{DataDirError, FORMAT};
@@ -93,7 +94,10 @@ pub(crate) fn read<T: DeserializeOwned>(
         Err(error) => return Err(failed("read", path)(error)),
     };
     let mut text = Vec::new();
-    file.take(FILE_BYTES_MAX).read_to_end(&mut text).map_err(failed("read", path))?;
+    match file.take(FILE_BYTES_MAX).read_to_end(&mut text) {
+        Err(error) if is_unreadable(&error) => return Err(damaged(error.to_string())),
+        read => read.map_err(failed("read", path))?,
+    };
     let sealed: Sealed =
         serde_json::from_slice(&text).map_err(|error| damaged(format!("invalid JSON: {error}")))?;
     if checksum(&sealed.facts) != sealed.crc32c {

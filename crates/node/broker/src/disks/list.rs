@@ -2,7 +2,7 @@
 //! unless that log has lost entries.
 //!
 //! ```text
-//! <data-dir>/node_<id>/disks.json
+//! <data-dir>/node_<id>/disks.json      and its copy, disks-copy.json
 //! <further disk>/node_<id>/            lock, disk.json with the disk's id, and the store
 //! <wal-dir>/node_<id>/<disk's id>/     the write-ahead log of one disk
 //! ```
@@ -21,6 +21,7 @@ use walrus_types::{NodeId, SegmentId, StorageId};
 use crate::data_dir::{DataDirError, file, folder_of};
 
 const LIST: &str = "disks.json";
+const COPY: &str = "disks-copy.json";
 pub(super) const MARK: &str = "disk.json";
 const FORMAT: u32 = 1;
 
@@ -68,7 +69,7 @@ impl List {
     pub fn read(dir: &Path, storage: StorageId) -> Result<Self, DataDirError> {
         let (disks, removed, given_up, maybe_short) = Default::default();
         let none = Self { format: FORMAT, disks, removed, given_up, maybe_short };
-        let mut list = file::read(&dir.join(LIST), FORMAT)?.unwrap_or(none);
+        let mut list = read_either(dir)?.unwrap_or(none);
         // The data directory may have been moved.
         let path = absolute(dir.parent().unwrap_or(dir));
         match list.disks.first_mut() {
@@ -79,12 +80,34 @@ impl List {
     }
 
     pub(super) fn write(&self, dir: &Path) -> Result<(), DataDirError> {
-        file::replace(dir, LIST, self)
+        file::replace(dir, LIST, self)?;
+        file::replace(dir, COPY, self)
+    }
+
+    /// Writes both files again if they differ. Versions before 0.5 write only the first.
+    pub(super) fn mend_files(&self, dir: &Path) -> Result<(), DataDirError> {
+        let [list, copy] = [LIST, COPY].map(|name| file::read::<Self>(&dir.join(name), FORMAT));
+        match (list, copy) {
+            (Ok(list), Ok(copy)) if list == copy => Ok(()),
+            _ => self.write(dir),
+        }
     }
 
     pub(super) fn find(&self, path: &Path) -> Option<usize> {
         self.disks.iter().position(|entry| entry.path == path)
     }
+}
+
+/// The list, or its copy if the list is damaged or missing.
+fn read_either(dir: &Path) -> Result<Option<List>, DataDirError> {
+    let list = file::read(&dir.join(LIST), FORMAT);
+    if matches!(list, Ok(None) | Err(DataDirError::Damaged { .. }))
+        && let Ok(Some(copy)) = file::read(&dir.join(COPY), FORMAT)
+    {
+        tracing::warn!("{LIST} is damaged or missing, so its copy is used");
+        return Ok(Some(copy));
+    }
+    list
 }
 
 impl Entry {

@@ -62,6 +62,7 @@ impl Disks {
         has_run: bool,
     ) -> Result<Self, DiskError> {
         let saved = List::read(&dir, storage)?;
+        saved.mend_files(&dir)?;
         let is_allowed = level.knows(Feature::Disks);
         let named = if is_allowed { &config.storage.more_data_dirs[..] } else { &[] };
         let named: Vec<_> = named.iter().map(|path| absolute(path.as_ref())).collect();
