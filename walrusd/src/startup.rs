@@ -235,12 +235,9 @@ impl<'a> Startup<'a> {
         let level = self.data_dir.level();
         let storage = identity.storage;
         let has_run = self.data_dir.identity().registered;
-        let disks = spawn_blocking(move || {
-            let disks = Disks::open(config, dir, storage, level, has_run);
-            disks.map(|disks| (Listing::of(&disks.stores), Arc::new(disks)))
-        });
+        let disks = spawn_blocking(move || Disks::open(config, dir, storage, level, has_run));
         let (disks, raft) = tokio::join!(disks, self.open_metadata(&identity, formed.start, &gate));
-        let (listing, disks) = disks?.context("cannot open the log")?;
+        let disks = Arc::new(disks?.context("cannot open the log")?);
         let (raft, group) = raft?;
         let parts = HistoryParts {
             me: ReplicaId { node: identity.node, storage },
@@ -255,6 +252,9 @@ impl<'a> Startup<'a> {
             peers: Arc::clone(&self.peer_port.peers),
         };
         let history = spawn_blocking(move || History::open(parts)).await?;
+        let may_be_set_back = history.doubt().is_any() || !self.data_dir.continues_last_run();
+        let stores = disks.stores.clone();
+        let listing = spawn_blocking(move || Listing::of(&stores, may_be_set_back)).await?;
         if history.halt().is_none() {
             self.peer_port.node.register_history(Arc::clone(&history));
             self.peer_port.tasks.spawn("marks", Arc::clone(&history).run());

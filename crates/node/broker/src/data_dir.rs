@@ -191,6 +191,13 @@ impl DataDir {
         self.identity.registered && self.level().knows(Feature::DiskHistory)
     }
 
+    /// Whether the marks show that the last run has registered and compared its files with the metadata.
+    pub fn continues_last_run(&self) -> bool {
+        let last = self.marks.as_ref().map(Marks::last_broker_epoch);
+        // A run whose broker epoch was made up from the marks is one jump ahead of them.
+        self.previous.is_some_and(|previous| Some(previous.incarnation) == last)
+    }
+
     /// The broker epoch of this run: 1 for the first. It is durable before `open` returns.
     pub fn broker_epoch(&self) -> BrokerEpoch {
         self.run.incarnation
