@@ -35,7 +35,7 @@ use crate::{
     data_dir::DataDir,
     dev, exposure, founding, key_set,
     listeners::Listeners,
-    logging,
+    logging, lost_identity,
     notify::Systemd,
     reload::Reloader,
     running::Running,
@@ -145,7 +145,7 @@ async fn serve(lasting: Lasting<'_>, begun: Instant, signals: &mut Signals) -> R
     if !config.cluster.expects_others() && !config.cluster.new {
         founding::check(&config.node.data_dir, config.node.id)?;
     }
-    let mut data_dir = crate::lost_identity::open_data_dir(config)?;
+    let mut data_dir = lost_identity::open_data_dir(config)?;
     let ports = Listeners::open(config).await?;
     log_start(config, &data_dir);
     let health = Health::new("reading the log").reported_to(systemd.clone());

@@ -280,7 +280,7 @@ fn records(
     let topic = metadata.topic(id.partition.topic).map(|topic| topic.name.to_string());
     // The log start offset of an internal topic moves whenever its state is written again.
     let is_internal = topic.as_deref().is_some_and(|name| INTERNAL_TOPICS.contains(&name));
-    let deleted_before = metadata.deleted_before(id.partition).filter(|_| !is_internal);
+    let deleted_before = if is_internal { None } else { metadata.deleted_before(id.partition) };
     QuarantinedRecords {
         topic_id: id.partition.topic.0.hyphenated().to_string(),
         topic,
@@ -305,9 +305,10 @@ fn in_log(metadata: &Metadata, reason: QuarantineReason, id: SegmentId) -> Vec<O
             | QuarantineReason::BeyondCut
             | QuarantineReason::Uncommitted
     );
-    let Some(chain) = metadata.partition(id.partition).filter(|_| is_same_segment) else {
+    if !is_same_segment {
         return Vec::new();
-    };
+    }
+    let Some(chain) = metadata.partition(id.partition) else { return Vec::new() };
     let Some(Segment::Sealed(key, sealed)) = chain.segment_at(id.base) else { return Vec::new() };
     let is_its_copy = id.revision == Gap::COPY_REVISION && key.base == id.base;
     if sealed.is_folded() || !(key.of(id.partition) == id || is_its_copy) {

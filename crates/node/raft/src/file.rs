@@ -59,8 +59,7 @@ impl FileError {
 
 /// Whether an error of a read means that the bytes are lost, as with an unreadable sector.
 pub(crate) fn is_damage(error: &io::Error) -> bool {
-    const EIO: i32 = 5;
-    error.raw_os_error() == Some(EIO)
+    walrus_storage::disk::is_unreadable(error)
         || matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof)
 }
 

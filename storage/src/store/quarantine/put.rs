@@ -106,9 +106,10 @@ impl Store {
     ) -> Result<Option<Arc<Quarantined>>, QuarantineError> {
         let segment = self.segment(id);
         let intact = segment.load()?;
-        let Some(log) = self.shared().files.get(id)?.filter(|_| segment.end().is_err()) else {
+        if segment.end().is_ok() {
             return Ok(None);
-        };
+        }
+        let Some(log) = self.shared().files.get(id)? else { return Ok(None) };
         self.shared().quarantine.copy_in(|file| {
             let mut buffer = vec![0; CHUNK_BYTES_MAX];
             let mut bytes = 0;

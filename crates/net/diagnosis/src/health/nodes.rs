@@ -228,7 +228,8 @@ fn damaged(id: NodeId, all: &[DamagedSegment], kind: DamageKind) -> Option<Findi
                 to.plus(-1)
             );
             let next = "if a replica is down or the bucket's object is missing, bring it back, and \
-                        the node heals the segment";
+                        the node heals the segment; if you have a copy of the segment's file, put \
+                        it back with the owner of the other files, and restart the node";
             critical(FindingCode::SegmentDamaged, id, what).next(next).last_resort(
                 format!("if no intact copy is left: walrusctl segment give-up {topic}/{partition}"),
                 format!("the damaged records of {topic}/{partition}, which its plan lists"),

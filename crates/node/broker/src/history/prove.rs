@@ -122,9 +122,10 @@ fn has_gap(metadata: &Metadata, id: SegmentId) -> bool {
 
 async fn order_rolls(broker: &Broker, metadata: &Metadata, leader: NodeId, orders: Vec<Order>) {
     // The controller seals the segments of a leader that is gone, such as this node before its start.
-    let Some(node) = metadata.node(leader).filter(|_| leader != broker.identity.node) else {
+    if leader == broker.identity.node {
         return;
-    };
+    }
+    let Some(node) = metadata.node(leader) else { return };
     let at = (node.addresses.peer.host.as_str(), node.addresses.peer.port);
     let body = messages::encode(&Orders(orders));
     let how = (Lane::Request, Subject::Roll);

@@ -139,7 +139,6 @@ async fn restarted(
     let before = broker.replicas.fetch_producers(id, chain.open().key.base).await;
     let producers = before.map_err(|why| {
         let why = format!("the producer state of the sealed segments is not available: {why}");
-        warn!(partition = %id, why, "cannot open a partition");
         Unavailable::Loading(why.into())
     })?;
     let old = chain.open().key.of(id);
@@ -154,7 +153,7 @@ async fn restarted(
     let Recovered { evidence, segment, producers } = recovered;
     let (open, end) = seal_own(broker, old, chain, evidence).await?;
     let is_whole = end == evidence.file.end && !evidence.has_damaged_end;
-    let producers = if let Some(producers) = producers.filter(|_| is_whole) {
+    let producers = if is_whole && let Some(producers) = producers {
         if end > old.base {
             let state = producers.encode();
             spawn_blocking(move || roll::seal_files(&segment, state, end));
@@ -321,7 +320,8 @@ fn seal_on_disk(broker: &Broker, chain: &walrus_metadata::Chain, id: TopicPartit
             Err(why) => Err(why.to_string()),
         };
         if let Err(why) = sealed {
-            warn!(segment = %stored.id(), why, "cannot mark a segment as sealed on disk");
+            // Each request for a partition that cannot load comes here. The scrubber reports the cause.
+            debug!(segment = %stored.id(), why, "cannot mark a segment as sealed on disk");
         }
     }
 }

@@ -148,7 +148,8 @@ impl From<ReadError> for FetchFailure {
         match error {
             ReadError::Damaged { .. } => {
                 walrus_types::rare::Branch::FetchFindsDamage.reached();
-                tracing::error!(why = %text, "corrupt data on disk; it is not served to consumers");
+                // A consumer repeats its fetch without end. The scrubber reports the damage once.
+                tracing::debug!(why = %text, "corrupt data on disk; it is not served to consumers");
                 Self::Damaged(text)
             }
             ReadError::Below { .. } | ReadError::Pruned(_) | ReadError::Io { .. } => {

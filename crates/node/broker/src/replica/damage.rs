@@ -231,8 +231,10 @@ impl Replicas {
         let members = metadata.partition(id.partition).map(|chain| chain.members(id.into()));
         let mut silent = None;
         for member in members.unwrap_or_default() {
-            let address = peer_address(&metadata, member).filter(|_| member != self.me);
-            let Some(address) = address else { continue };
+            if member == self.me {
+                continue;
+            }
+            let Some(address) = peer_address(&metadata, member) else { continue };
             let request = ReadRequest {
                 segment: id,
                 storage: member.storage,

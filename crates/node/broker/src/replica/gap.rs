@@ -110,8 +110,10 @@ impl Replicas {
     async fn complete(self: &Arc<Self>, id: SegmentId) -> Result<(), PeerError> {
         let alone = self.replacing.lock().await;
         let Some(chain) = self.chain(id.partition) else { return Ok(()) };
-        let sealed = chain.sealed().get(&id.into()).filter(|_| chain.is_member(id.into(), self.me));
-        let Some(sealed) = sealed else { return Ok(()) };
+        let Some(sealed) = chain.sealed().get(&id.into()) else { return Ok(()) };
+        if !chain.is_member(id.into(), self.me) {
+            return Ok(());
+        }
         self.set_aside_for_gaps(id, &chain, sealed).await?;
         drop(alone);
 

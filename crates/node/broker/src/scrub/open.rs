@@ -55,10 +55,11 @@ impl AwaitedRolls {
     /// Reports a segment to health if it has waited too long.
     pub(super) fn report_if_late(&self, broker: &Arc<Broker>, id: SegmentId) {
         let is_late = self.0.lock().get(&id).is_some_and(|since| since.elapsed() >= REPORTED_AFTER);
-        let metadata = broker.metadata();
-        let Some(topic) = metadata.topic(id.partition.topic).filter(|_topic| is_late) else {
+        if !is_late {
             return;
-        };
+        }
+        let metadata = broker.metadata();
+        let Some(topic) = metadata.topic(id.partition.topic) else { return };
         let topic = topic.name.to_string();
         let partition = id.partition.partition;
         let node = broker.identity.node;

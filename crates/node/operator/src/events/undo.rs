@@ -129,6 +129,10 @@ fn reversal(Value { of, name, key, old, new }: &Value) -> Option<Reversal> {
     if OWN_CONFIGS.contains(&key.as_str()) || key.starts_with(subscriptions::PREFIX) {
         return None;
     }
+    // `walrusd recover` is recorded like a setting, but with a sentence as its key.
+    if *of == Subject::ClusterConfig && key.contains(' ') {
+        return None;
+    }
     let values = [(key.clone(), old.clone())].into();
     let name = name.clone();
     let edit = match of {
