@@ -341,6 +341,26 @@ fn a_single_node_restores_each_small_file_by_itself() -> Result<()> {
 
 #[test]
 #[ignore = "has faults: .ci/run runs it"]
+fn a_node_without_its_identity_and_its_marks_takes_them_from_its_metadata() -> Result<()> {
+    let folder = folder()?;
+    let mut node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
+    create(&node, "t", "1")?;
+    let mut count = 0;
+    for how in [Damage::Truncated, Damage::Deleted] {
+        write(&node, "t", count..count + 1)?;
+        count += 1;
+        node.terminate()?;
+        for file in ["identity.json", "run.json", "marks", "user_data/marks"] {
+            damage(&own_dir(&node).join(file), how)?;
+        }
+        node.restart().with_context(|| format!("{how:?}"))?;
+    }
+    write(&node, "t", count..count + 1)?;
+    check_records(&node, "t", count + 1)
+}
+
+#[test]
+#[ignore = "has faults: .ci/run runs it"]
 fn a_single_node_with_damaged_or_older_metadata_names_a_command_that_works() -> Result<()> {
     // Without damage, the older copy is put back.
     for (fault, survives) in [

@@ -236,3 +236,25 @@ fn disks_are_added_drained_and_removed_and_logs_move_while_no_record_is_lost() -
     assert_eq!(verify()?.status, 3);
     Ok(())
 }
+
+#[test]
+#[ignore = "has faults: .ci/run runs it"]
+fn a_damaged_or_missing_list_of_disks_is_written_again_from_its_copy() -> Result<()> {
+    let folder = folder()?;
+    let data = folder.path().join("data");
+    let mut node = Node::start(&data, settings(folder.path(), ""))?;
+    for name in ["disks.json", "disks-copy.json", "disks.json"] {
+        let file = data.join("node_1").join(name);
+        for is_deleted in [false, true] {
+            node.terminate()?;
+            if is_deleted {
+                fs::remove_file(&file)?;
+            } else {
+                fs::write(&file, "{")?;
+            }
+            node.restart()?;
+            until_states(&node, &[DiskState::Online, DiskState::Online])?;
+        }
+    }
+    Ok(())
+}

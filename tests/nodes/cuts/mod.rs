@@ -5,6 +5,7 @@ mod damaged_ranges;
 mod damaged_replicas;
 mod gaps;
 mod harm;
+mod last_copies;
 mod seals;
 mod shortened;
 
