@@ -352,4 +352,6 @@ rounds:
     second failure: {second-failure: }
     damaged state: {damage: state, like: orders}
     damaged index: {damage: index, like: orders}
+    damaged records: {damage: records, like: orders}
+    deleted files: {damage: files, like: orders}
     damaged object: {damage: object, like: orders}

@@ -33,6 +33,14 @@ phases:
     lasts: 10s
     until: progress
     steps: [{at: 0s, damage: index}]
+  damaged records:
+    lasts: 10s
+    until: progress
+    steps: [{at: 0s, damage: records}]
+  deleted files:
+    lasts: 10s
+    until: progress
+    steps: [{at: 0s, damage: files}]
   a lost open segment:
     lasts: 10s
     until: progress

@@ -82,7 +82,7 @@ fn value(kind: Kind) -> Value {
         Kind::RestoreCase => {
             json!({ "enum": ["latest", "earlier-time", "damaged-segment", "old-cluster"] })
         }
-        Kind::Damaged => json!({ "enum": ["state", "index", "object"] }),
+        Kind::Damaged => json!({ "enum": ["state", "index", "records", "files", "object"] }),
         Kind::Direction => json!({ "enum": ["both", "in", "out"] }),
         Kind::Codecs => {
             let codec = json!({ "enum": ["none", "gzip", "snappy", "lz4", "zstd", "all"] });

@@ -23,7 +23,7 @@ pub enum Witnessed {
     LinkFailover,
     /// The leader of two replicas is killed and returns. The other one dies during the repair.
     SecondFailure,
-    /// A bit flips in files that can be healed.
+    /// Files are harmed in a way that can be healed.
     Damage { file: Damaged, like: Option<String> },
 }
 
@@ -35,6 +35,10 @@ pub enum Damaged {
     State,
     /// The index of each sealed segment on one node.
     Index,
+    /// The records of each segment on one node, also of the open one.
+    Records,
+    /// The same files are deleted instead.
+    Files,
     /// A segment in the bucket that the nodes still have.
     Object,
 }
@@ -69,6 +73,8 @@ impl Witnessed {
             Self::SecondFailure => "kill a leader, and the other replica during the repair",
             Self::Damage { file: Damaged::State, .. } => "damage the producer state of segments",
             Self::Damage { file: Damaged::Index, .. } => "damage the indexes of segments",
+            Self::Damage { file: Damaged::Records, .. } => "damage the records of segments",
+            Self::Damage { file: Damaged::Files, .. } => "delete the files of segments",
             Self::Damage { file: Damaged::Object, .. } => "damage a segment in the bucket",
         }
     }

@@ -272,7 +272,8 @@ pub const FAULTS: &[Verb] = &[
     Verb {
         name: "damage",
         kind: Kind::Damaged,
-        about: "flips a bit in a node's files of sealed segments, or in a segment in the bucket",
+        about: "flips a bit in a node's files of segments or in a segment in the bucket; `files` \
+                deletes the node's records",
         keys: &[LIKE],
     },
 ];

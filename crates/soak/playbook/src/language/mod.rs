@@ -165,7 +165,7 @@ impl Kind {
             Self::Codecs => "none, gzip, snappy, lz4, zstd, a list of these, or all",
             Self::Direction => "both, in or out",
             Self::RestoreCase => "latest, earlier-time, damaged-segment or old-cluster",
-            Self::Damaged => "state, index or object",
+            Self::Damaged => "state, index, records, files or object",
             Self::Nothing => "no value",
             Self::Texts => "a text or a list of texts",
             Self::Phases => "a phase of this playbook or a list of them",

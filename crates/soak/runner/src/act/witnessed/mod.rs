@@ -22,7 +22,7 @@ mod witness;
 
 use walrus_playbook::witnessed::{Damaged, Witnessed};
 
-use self::{scene::Scene, witness::Halt};
+use self::{scene::Scene, survival::Harm, witness::Halt};
 use super::underway::Act;
 use crate::error::Error;
 
@@ -58,11 +58,14 @@ async fn inject(scene: &Scene<'_>, fault: &Witnessed) -> Result<(), Halt> {
         Witnessed::SecondFailure => Box::pin(survival::second_failure(scene)).await,
         Witnessed::Damage { file, like } => {
             let like = like.as_deref();
-            match file {
-                Damaged::State => Box::pin(survival::damaged_files(scene, "state", like)).await,
-                Damaged::Index => Box::pin(survival::damaged_files(scene, "index", like)).await,
-                Damaged::Object => Box::pin(survival::damaged_object(scene, like)).await,
-            }
+            let (extension, harm) = match file {
+                Damaged::State => ("state", Harm::FlippedBit),
+                Damaged::Index => ("index", Harm::FlippedBit),
+                Damaged::Records => ("log", Harm::FlippedBit),
+                Damaged::Files => ("log", Harm::Deleted),
+                Damaged::Object => return Box::pin(survival::damaged_object(scene, like)).await,
+            };
+            Box::pin(survival::damaged_files(scene, extension, harm, like)).await
         }
     }
 }

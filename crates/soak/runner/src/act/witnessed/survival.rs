@@ -1,7 +1,7 @@
 //! The faults after which nothing may be missing: a second failure during a repair, and damage
 //! that another copy can heal.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, fs};
 
 use walrus_admin_api::{bucket::TaskRequest, partition::Segment, plan::Wanted};
 use walrus_playbook::witnessed::Step;
@@ -80,10 +80,18 @@ async fn kill_both(scene: &Scene<'_>) -> Result<(), Halt> {
     witness.read_back().await
 }
 
+/// What happens to each file.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Harm {
+    FlippedBit,
+    Deleted,
+}
+
 /// Damages the files with this extension on one of three replicas, which then leads.
 pub(super) async fn damaged_files(
     scene: &Scene<'_>,
     extension: &str,
+    harm: Harm,
     like: Option<&str>,
 ) -> Result<(), Halt> {
     let mut configs = scene.configs_of(like).await?;
@@ -93,6 +101,8 @@ pub(super) async fn damaged_files(
     let mut witness = Witness::start(scene)?;
     divide_transactions(scene, &mut witness).await?;
     scene.roll().await?;
+    // The open segment has records too.
+    witness.write().await?;
     let node = scene.open_segment().await?.leader;
     let data = scene.data_of(node);
     let what = format!("cannot damage a .{extension} file of {} on {node}", scene.topic);
@@ -108,13 +118,21 @@ pub(super) async fn damaged_files(
     let damage = async {
         let found = find_files()?;
         for path in &found {
-            flip_bit(path).map_err(|why| Error::failed(&what, why))?;
+            let harmed = match harm {
+                Harm::FlippedBit => flip_bit(path),
+                Harm::Deleted => fs::remove_file(path),
+            };
+            harmed.map_err(|why| Error::failed(&what, why))?;
         }
         Ok(found.len())
     };
     // After a kill the node might write the files again from its write-ahead log.
     let damaged = scene.while_down(node, ProcessAction::Stop, damage).await?;
-    scene.act.took_effect(format!("{damaged} .{extension} files on {node} have a flipped bit"));
+    let effect = match harm {
+        Harm::FlippedBit => "have a flipped bit",
+        Harm::Deleted => "are deleted",
+    };
+    scene.act.took_effect(format!("{damaged} .{extension} files on {node} {effect}"));
     lead_again(scene, node).await?;
     witness.write_again().await?;
     witness.read_back().await
