@@ -123,6 +123,13 @@ impl<K: Copy + Eq + Hash, V: Clone + Send + Sync + 'static> Cache<K, V> {
         drop(slot);
     }
 
+    pub(super) fn forget_where(&self, is_unwanted: impl Fn(&K) -> bool) {
+        let mut slots = self.slots.lock();
+        let keys: Vec<K> = slots.by_use.values().copied().filter(is_unwanted).collect();
+        let removed: Vec<_> = keys.iter().map(|key| slots.remove(key)).collect();
+        drop((slots, removed));
+    }
+
     pub(super) fn clear(&self) {
         let mut slots = self.slots.lock();
         (slots.bytes, slots.by_use) = (0, BTreeMap::new());

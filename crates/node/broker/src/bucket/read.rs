@@ -22,7 +22,7 @@ use walrus_backup::{
 use walrus_bucket::{Bucket, Part};
 use walrus_host::{fs, random, spawn_blocking};
 use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk};
-use walrus_types::{Offset, TimestampMs, planted};
+use walrus_types::{Offset, TimestampMs, TopicId, planted};
 
 use super::{
     BucketFailure,
@@ -111,6 +111,13 @@ impl Reader {
     pub fn set_disk_full(&self, is_full: bool) {
         self.is_disk_full.store(is_full, Ordering::Relaxed);
         if is_full { self.on_disk.clear() } else { self.in_memory.clear() }
+    }
+
+    /// Deletes the chunks of a deleted topic. May block on the disk.
+    pub(crate) fn forget_topic(&self, topic: TopicId) {
+        for cache in [&self.on_disk, &self.in_memory] {
+            cache.forget_where(|(object, _)| object.segment.partition.topic == topic);
+        }
     }
 
     /// Reads at least one batch of `offsets`; `None` if it has not arrived at `until`.

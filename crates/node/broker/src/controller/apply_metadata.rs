@@ -2,7 +2,7 @@
 //!
 //! `removals.rs` deals with the files that a change has made unnecessary.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use tracing::info;
 use walrus_host::spawn_blocking;
@@ -173,4 +173,11 @@ fn remove_topic(broker: &Arc<Broker>, topic: &Topic) {
     broker.forget_topic(topic);
     broker.replicas.forget_topic(topic.id);
     removals::remove_topic(broker, topic.id);
+    let bucket = Arc::clone(&broker.bucket);
+    // A fork or a topic that was brought back reads objects with the ids of their earlier owners.
+    let mut owners = BTreeSet::from([topic.id]);
+    for (_, chain) in topic.partitions() {
+        owners.extend(chain.inherited().iter().map(|inherited| inherited.topic));
+    }
+    spawn_blocking(move || owners.into_iter().for_each(|owner| bucket.reader.forget_topic(owner)));
 }
