@@ -72,7 +72,9 @@ pub enum DataDirError {
     /// There is data without an identity: it is not from walrusd, or an incomplete copy.
     #[error(
         "{dir:?} has {found:?} but no {IDENTITY}: it is not a data directory of walrusd, or not \
-         complete\n  next: set --data-dir to another directory, or restore the file from a backup"
+         complete\n  next: set --data-dir to another directory, or restore the file from a backup, \
+         or replace this node if others have its records (\"Replace a lost disk\" in \
+         docs/runbooks.md)"
     )]
     Foreign {
         dir: PathBuf,

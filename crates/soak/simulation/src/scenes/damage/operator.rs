@@ -108,7 +108,9 @@ impl<'a> Operator<'a> {
 
     async fn apply(&self, remedy: &Remedy) -> Result<(), Failure> {
         let site = self.striker.site;
-        if self.striker.model.borrow().must_heal_itself() {
+        // A disk without an identity is a new one, and only an operator can say whose place it takes.
+        let is_new_disk = matches!(remedy, Remedy::ReplaceNode(_));
+        if self.striker.model.borrow().must_heal_itself() && !is_new_disk {
             let what = format!("an intact replica is left, but health asks for {remedy:?}");
             return Err(Rule::Healing.broken(what));
         }
@@ -137,6 +139,7 @@ impl<'a> Operator<'a> {
             Ok(health) => findings = health.findings,
             Err(why) => troubles.push(format!("health: {why}")),
         }
+        let has_quorum = troubles.is_empty();
         findings.retain(|finding| finding.severity > Severity::Note);
         for finding in findings.iter().filter(|finding| !LASTING.contains(&finding.code.as_str())) {
             let text = serde_json::to_string(finding).expect("a finding is plain data");
@@ -146,7 +149,11 @@ impl<'a> Operator<'a> {
         for node in site.cluster.nodes() {
             if !is_ready(&node).await {
                 let error = node.last_error().unwrap_or_default();
-                named.extend(Remedy::named_in(&error));
+                if has_quorum {
+                    named.extend(Remedy::for_one_of_several(node.id, &error));
+                } else {
+                    named.extend(Remedy::named_in(&error));
+                }
                 troubles.push(format!("{} does not serve: {error}", node.id));
             }
         }

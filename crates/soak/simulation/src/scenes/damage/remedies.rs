@@ -26,6 +26,8 @@ pub(super) enum Remedy {
     /// `walrusd recover`, with all nodes as survivors.
     Recover,
     ReplaceBucket,
+    /// "Replace a lost disk" in the runbooks.
+    ReplaceNode(NodeId),
 }
 
 impl Remedy {
@@ -47,12 +49,22 @@ impl Remedy {
         remedies
     }
 
+    /// What the error of a node names, in a cluster whose other nodes serve.
+    pub(super) fn for_one_of_several(node: NodeId, error: &str) -> Vec<Self> {
+        if error.contains("replace this node") {
+            vec![Self::ReplaceNode(node)]
+        } else {
+            Self::named_in(error)
+        }
+    }
+
     pub(super) const fn name(&self) -> &'static str {
         match self {
             Self::GiveUp { .. } => "segment give-up",
             Self::UnsafeSeal { .. } => "segment unsafe-seal",
             Self::Recover => "recover",
             Self::ReplaceBucket => "bucket replace",
+            Self::ReplaceNode(_) => "node remove",
         }
     }
 
@@ -60,12 +72,22 @@ impl Remedy {
         let wanted = match self.clone() {
             Self::GiveUp { topic, partition } => Wanted::GiveUpSegments { topic, partition },
             Self::UnsafeSeal { topic, partition } => Wanted::UnsafeSeal { topic, partition },
-            Self::Recover => return recover(&site.cluster.nodes()).await,
+            Self::Recover => return recover(site).await,
+            Self::ReplaceNode(node) => return replace_node(site, node).await,
             Self::ReplaceBucket => return replace_bucket(site).await,
         };
         Box::pin(site.carry_out(&wanted)).await?;
         Ok(())
     }
+}
+
+async fn replace_node(site: &Site, id: NodeId) -> Result<(), String> {
+    Box::pin(site.carry_out(&Wanted::Remove { node: id })).await?;
+    if let Some(node) = site.cluster.node(id) {
+        node.retire();
+        site.cluster.replace(&node);
+    }
+    Ok(())
 }
 
 /// Another prefix in the same store counts as another bucket.
@@ -76,33 +98,52 @@ async fn replace_bucket(site: &Site) -> Result<(), String> {
 }
 
 /// The steps of `docs/recovery.md` for several survivors. Only the one with the newest metadata
-/// accepts the command.
-async fn recover(nodes: &[Rc<Node>]) -> Result<(), String> {
+/// accepts the command. A node whose data cannot be listed is replaced afterwards.
+async fn recover(site: &Site) -> Result<(), String> {
+    let nodes = site.cluster.nodes();
     let _down: Vec<_> = nodes.iter().map(|node| node.kill()).collect();
-    if nodes.len() > 1 {
-        for node in nodes {
-            let list = list_of(node.id);
-            let export = RecoverCommand { export: Some(list.clone()), ..plain_command() };
-            run_recover(node, export).await?;
-            let content = drives::first_of(node).content(&list).map_err(|why| why.to_string())?;
-            for other in nodes {
-                let drive = drives::first_of(other);
-                drive.set_len_bytes(&list, 0).map_err(|why| why.to_string())?;
-                drive.overwrite(&list, 0, &content).map_err(|why| why.to_string())?;
+    let mut survivors = Vec::new();
+    let mut lost = Vec::new();
+    let mut refusals = Vec::new();
+    for node in &nodes {
+        match share_list(node, &nodes).await {
+            Ok(()) => survivors.push(node),
+            Err(why) => {
+                refusals.push(why);
+                lost.push(node);
             }
         }
     }
-    let mut refusals = Vec::new();
-    for node in nodes {
-        let others = nodes.iter().filter(|other| other.id != node.id);
+    for node in &survivors {
+        let others = survivors.iter().filter(|other| other.id != node.id);
         let with = others.map(|other| list_of(other.id)).collect();
         let command = RecoverCommand { confirm: Some(node.id), with, ..plain_command() };
-        match run_recover(node, command).await {
-            Ok(()) => return Ok(()),
-            Err(why) => refusals.push(why),
+        if let Err(why) = run_recover(node, command).await {
+            refusals.push(why);
+            continue;
         }
+        for node in &lost {
+            node.retire();
+        }
+        for node in &lost {
+            site.cluster.replace(node);
+        }
+        return Ok(());
     }
     Err(refusals.join("; "))
+}
+
+/// Runs `walrusd recover --export` on a node, and copies the list to all nodes.
+async fn share_list(node: &Node, all: &[Rc<Node>]) -> Result<(), String> {
+    let list = list_of(node.id);
+    run_recover(node, RecoverCommand { export: Some(list.clone()), ..plain_command() }).await?;
+    let content = drives::first_of(node).content(&list).map_err(|why| why.to_string())?;
+    for other in all {
+        let drive = drives::first_of(other);
+        drive.set_len_bytes(&list, 0).map_err(|why| why.to_string())?;
+        drive.overwrite(&list, 0, &content).map_err(|why| why.to_string())?;
+    }
+    Ok(())
 }
 
 fn list_of(node: NodeId) -> PathBuf {
