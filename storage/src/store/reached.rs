@@ -53,18 +53,6 @@ pub struct Reached {
     pub was_truncated: bool,
 }
 
-impl Reached {
-    /// Whether a file with a batch boundary at `spot` can be the one that has reached this end. `spot`
-    /// is the last boundary that is not beyond the end.
-    pub(crate) fn agrees_with(&self, spot: Spot) -> bool {
-        if spot.offset == self.end {
-            spot.position == self.bytes && spot.max_before == self.max_timestamp
-        } else {
-            spot.position < self.bytes && spot.max_before <= self.max_timestamp
-        }
-    }
-}
-
 /// The ends of a store's open segments.
 #[derive(Debug)]
 pub(crate) struct Ends {

@@ -3,15 +3,15 @@
 //! The index footer has the extent of a sealed segment. An open segment is as long as its file,
 //! because recovery has removed what the WAL does not confirm. Its index is read from the index
 //! file, and the rest of the log is scanned, with a check of every batch. If it is shorter than the
-//! record of ends says, it has lost batches. If its batches contradict that record, the file belongs
-//! to another segment, and all of it counts as damaged.
+//! record of ends says, it has lost batches. Batches that contradict that record belong to
+//! another segment, and count as a damaged end.
 
 use std::io;
 
 use walrus_types::Offset;
 
 use super::{
-    Extent, ReadError, Segment,
+    Extent, ReadError, Segment, foreign,
     index::{Index, Spot},
     index_file::{self, Stored},
     path::{self, FileKind},
@@ -148,11 +148,13 @@ impl Segment {
         let limit = work.written;
         let mut log = Log { file, epoch: self.id.epoch, limit, end: None };
         let scanned = self.index_log(&log, stored, work)?;
-        if self.is_foreign(&log, &scanned)? {
-            tracing::error!(segment = %self.id, "the file of an open segment has the batches of another one");
+        if let Some(end) = self.end_before_foreign(&log, &scanned)? {
+            tracing::error!(segment = %self.id, from = %end.offset, "the file of an open segment has batches of another one");
             work.index = Index::new(0, self.shared.config.index_interval_bytes);
             work.index_file = IndexFile::Stale;
-            return Ok(Scanned { end: self.first_spot(), holes: Vec::new(), end_unknown: true });
+            let own = Log { limit: end.position, ..log };
+            own.scan(self.first_spot(), &mut |spot, _| work.index.note(spot))?;
+            return Ok(Scanned { end, holes: Vec::new(), end_unknown: true });
         }
         if !scanned.end_unknown {
             return Ok(scanned);
@@ -170,28 +172,18 @@ impl Segment {
         Ok(scanned)
     }
 
-    /// Whether the batches of a log contradict the record of ends. Segments of different partitions
-    /// often have the same base offset and epoch, so each batch of a misplaced file looks right.
-    fn is_foreign(&self, log: &Log<'_>, scanned: &Scanned) -> io::Result<bool> {
-        let Some(reached) = self.shared.ends.get(self.id) else { return Ok(false) };
-        let agrees = scanned.end.offset <= reached.end && reached.agrees_with(scanned.end);
-        if agrees || reached.was_truncated {
-            return Ok(false);
-        }
-        // The first scan has trusted the index, which may be wrong itself.
-        let mut last = self.first_spot();
-        let mut keep_last = |spot: Spot| {
-            if spot.offset <= reached.end {
-                last = spot;
-            }
+    /// Reads the log again unless the scan has found exactly what the record of ends says.
+    fn end_before_foreign(&self, log: &Log<'_>, scanned: &Scanned) -> io::Result<Option<Spot>> {
+        let Some(reached) = self.shared.ends.get(self.id) else { return Ok(None) };
+        let recorded = Spot {
+            offset: reached.end,
+            position: reached.bytes,
+            max_before: reached.max_timestamp,
         };
-        let whole = log.scan(self.first_spot(), &mut |spot, _| keep_last(spot))?;
-        keep_last(whole.end);
-        // Damaged batches hide their timestamps, so they prove nothing.
-        let is_intact = whole.holes.iter().all(|hole| hole.from >= last.offset);
-        let skips_end = last.offset < reached.end && whole.end.offset > reached.end;
-        let has_hole_at_end = whole.holes.iter().any(|hole| hole.from == last.offset);
-        Ok(is_intact && (!reached.agrees_with(last) || (skips_end && !has_hole_at_end)))
+        if reached.was_truncated || (scanned.end == recorded && scanned.holes.is_empty()) {
+            return Ok(None);
+        }
+        foreign::end_of_own(log, self.first_spot(), &reached)
     }
 
     /// Reports an open segment that has lost batches. A sealed one needs no record of its end.

@@ -7,6 +7,7 @@
 //! ```text
 //!  append.rs  cut.rs  read.rs  lookup.rs     operations for users
 //!  check.rs  restore.rs  reach.rs            damage; a deleted file; the record of ends
+//!  foreign.rs                                batches of other segments in a file
 //!  load.rs  piece.rs  flush.rs  hold.rs      state on disk; the writers' side; current users
 //!  state.rs   index.rs  scan.rs              positions; the sparse index; checks of a batch
 //!  path.rs    index_file.rs  state_file.rs   names and byte formats
@@ -19,6 +20,7 @@ mod check;
 mod cut;
 mod error;
 mod flush;
+mod foreign;
 mod handle;
 mod hold;
 pub(crate) mod index;

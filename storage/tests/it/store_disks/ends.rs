@@ -312,3 +312,19 @@ fn other_batches_in_the_place_of_truncated_ones_are_the_segments_own() {
     drop(running);
     assert_eq!(Running::open(dir.path()).store.segment(id).end().unwrap(), Offset(9));
 }
+
+#[test]
+fn a_misdirected_write_adds_no_batch_of_another_partition_behind_the_damage() {
+    let dir = tempfile::tempdir().unwrap();
+    let own = id(0, 0, 1);
+    let mut running = Running::open(dir.path());
+    running.append(own, 5);
+    running.driver.close(running.store).unwrap();
+    let mut content = fs::read(log_path(dir.path(), own)).unwrap();
+    let stranger = batch_of(id(1, 0, 1), 20, 3, 200, 0);
+    let at = usize::try_from(2 * BATCH + 10).unwrap();
+    content[at..at + stranger.len()].copy_from_slice(&stranger);
+    fs::write(log_path(dir.path(), own), content).unwrap();
+    let running = Running::open(dir.path());
+    assert_eq!(running.store.segment(own).load().unwrap().end, Offset(6));
+}
