@@ -238,8 +238,8 @@ impl DiskFile for FaultyFile {
         self.file.set_len_bytes(bytes)
     }
 
-    fn is_deleted(&self) -> io::Result<bool> {
-        self.file.is_deleted()
+    fn is_at(&self, path: &Path) -> io::Result<bool> {
+        self.file.is_at(path)
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {

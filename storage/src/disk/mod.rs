@@ -241,12 +241,12 @@ pub trait DiskFile: fmt::Debug + Send + Sync + 'static {
     /// The error of the file system.
     fn set_len_bytes(&self, bytes: u64) -> io::Result<()>;
 
-    /// Whether the file has lost its last name, so that its bytes are lost when it is closed.
+    /// Whether `path` still names this file. It does not after a deletion or a rename.
     ///
     /// # Errors
     /// The error of the file system.
-    fn is_deleted(&self) -> io::Result<bool> {
-        Ok(false)
+    fn is_at(&self, _path: &Path) -> io::Result<bool> {
+        Ok(true)
     }
 
     /// The file descriptor, for flushes of many files. `None` for a simulated file.

@@ -286,8 +286,13 @@ impl DiskFile for RealFile {
         self.file.set_len(bytes)
     }
 
-    fn is_deleted(&self) -> io::Result<bool> {
-        Ok(self.file.metadata()?.nlink() == 0)
+    fn is_at(&self, path: &Path) -> io::Result<bool> {
+        let named = match fs::metadata(path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+            named => named?,
+        };
+        let own = self.file.metadata()?;
+        Ok(own.dev() == named.dev() && own.ino() == named.ino())
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {

@@ -115,7 +115,9 @@ impl OpenFiles {
             }
         }
         // Without the lock, because this asks the file system about each.
-        logs.retain(|(_, file)| file.is_deleted().unwrap_or(false));
+        logs.retain(|(id, file)| {
+            matches!(file.is_at(&path::file(&self.dir, *id, FileKind::Log)), Ok(false))
+        });
         logs.into_iter().map(|(id, _)| id).collect()
     }
 

@@ -203,10 +203,8 @@ impl Writer {
         let id = segment.id();
         let shared = Arc::clone(&self.shared);
         let path = || path::file(&shared.dir, id, FileKind::Log);
-        if piece.unwritten_bytes() >= WITHOUT_CACHE_MIN.min(shared.config.flush_bytes) {
-            // Such a piece may be written through the name of the file.
-            segment.try_to_restore();
-        }
+        let is_large = piece.unwritten_bytes() >= WITHOUT_CACHE_MIN.min(shared.config.flush_bytes);
+        let may_use_name = is_large && segment.try_to_restore().is_none();
         let file = self.unsynced.log(&*shared.disk, &shared.files, &shared.dir, id)?;
         if let Some(cut) = piece.file_cut {
             shared.ends.note_truncation(id);
@@ -215,7 +213,7 @@ impl Writer {
                 file.set_len_bytes(cut).map_err(cut_off)?;
             }
         }
-        self.write_batches(id, &*file, &mut piece)
+        self.write_batches(id, &*file, &mut piece, may_use_name)
             .map_err(|source| failed(&path(), "written", source))?;
         let at = piece.unwritten.start;
         let bytes = piece.unwritten_bytes();
@@ -236,17 +234,18 @@ impl Writer {
     }
 
     /// Writes the batches of a piece. Each part is hashed just before it is written, while it is in
-    /// the processor's cache.
+    /// the processor's cache. With `may_use_name`, the file is opened again to bypass the page cache.
     fn write_batches(
         &mut self,
         id: SegmentId,
         file: &dyn DiskFile,
         piece: &mut Piece,
+        may_use_name: bool,
     ) -> std::io::Result<()> {
         let mut at = piece.at;
         let past_cache = self.write_rate.write(piece.unwritten_bytes(), self.began.elapsed());
-        let Shared { disk, dir, config, .. } = &*self.shared;
-        if past_cache && piece.unwritten_bytes() >= WITHOUT_CACHE_MIN.min(config.flush_bytes) {
+        let Shared { disk, dir, .. } = &*self.shared;
+        if past_cache && may_use_name {
             let pages = disk.open_past_cache(&path::file(dir, id, FileKind::Log))?;
             return self.pages.write(file, Some(&*pages), piece);
         }

@@ -1,6 +1,6 @@
 //! An open file of the simulated disk.
 
-use std::{fmt, io, sync::Arc};
+use std::{fmt, io, path::Path, sync::Arc};
 
 use parking_lot::Mutex;
 
@@ -132,8 +132,8 @@ impl DiskFile for SimOpenFile {
         Ok(())
     }
 
-    fn is_deleted(&self) -> io::Result<bool> {
-        Ok(!self.state.lock().has_name(&self.id))
+    fn is_at(&self, path: &Path) -> io::Result<bool> {
+        Ok(self.state.lock().names().get(path) == Some(&self.id))
     }
 }
 

@@ -225,10 +225,6 @@ impl State {
         &self.files[**file].file
     }
 
-    pub(super) fn has_name(&self, file: &FileId) -> bool {
-        self.files[**file].names > 0
-    }
-
     /// Changes a file, and counts the space that it takes afterwards.
     pub(super) fn edit<T>(&mut self, file: &FileId, edit: impl FnOnce(&mut SimFile) -> T) -> T {
         let stored = &mut self.files[**file];

@@ -223,12 +223,15 @@ impl DirectWriter {
             let _not_deleted = shared.writing_directly.lock();
             let _alone = segment.file_lock();
             let Some(mut piece) = segment.take_pages(end) else { continue };
-            // Opening a deleted log by its name would split the segment between two files.
-            segment.try_to_restore();
+            let nameless = segment.try_to_restore();
             let path = path::file(&shared.dir, segment.id(), FileKind::Log);
             let bytes = piece.unwritten_bytes();
             let past_cache = self.write_rate.write(bytes, self.began.elapsed());
-            let file = self.create(&path).map_err(|source| failed(&path, "opened", source))?;
+            let past_cache = past_cache && nameless.is_none();
+            let file = nameless.map_or_else(|| self.create(&path), Ok);
+            let file = file.map_err(|source| failed(&path, "opened", source))?;
+            // Only a file that the store keeps open can be restored after a deletion.
+            shared.files.get(segment.id()).map_err(|source| failed(&path, "opened", source))?;
             let pages = past_cache.then(|| shared.disk.open_past_cache(&path)).transpose();
             let pages = pages.map_err(|source| failed(&path, "opened", source))?;
             let wrote = self.pages.write(&*file, pages.as_deref(), &mut piece);

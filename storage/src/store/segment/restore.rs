@@ -1,9 +1,9 @@
-//! Gives a log its name back when somebody has deleted it while the store has it open.
+//! Gives a log its name back when somebody has deleted or moved it while the store has it open.
 //!
 //! The store could go on reading and writing the deleted file, but would destroy it by closing it. No
 //! system call links such a file again, so its bytes are copied.
 
-use std::{io, path::Path};
+use std::{io, path::Path, sync::Arc};
 
 use super::{
     Segment,
@@ -20,62 +20,63 @@ use crate::{
 const STEP_BYTES: usize = 1 << 20;
 
 impl Segment {
-    /// Restores the log if it was deleted. The caller holds the file lock, and one of the locks for
-    /// which a deletion waits. After a failure the deleted file stays in use.
+    /// Restores the log if it has lost its name. The caller holds the file lock, and one of the locks
+    /// for which a deletion waits. After a failure the old file stays in use.
     pub(crate) fn restore_if_deleted(&self) -> io::Result<()> {
         let Some(deleted) = self.shared.files.get_open(self.id) else { return Ok(()) };
-        if !deleted.is_deleted()? || self.is_pruned() || planted::is("deleted-file-closed") {
+        let path = path::file(&self.shared.dir, self.id, FileKind::Log);
+        if deleted.is_at(&path)? || self.is_pruned() || planted::is("deleted-file-closed") {
             return Ok(());
         }
         // A check follows, because the file may have been harmed in other ways too.
         self.shared.note_damage(self.id);
-        let path = path::file(&self.shared.dir, self.id, FileKind::Log);
-        if self.clear_name(&*deleted, &path)? {
-            self.copy_to_name(&*deleted, &path)?;
+        let other = match self.shared.disk.open(&path, OpenMode::Read) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+            other => Some(other?.len_bytes()?),
+        };
+        let bytes = deleted.len_bytes()?;
+        if other.is_none_or(|other| self.is_better_than(bytes, other)) {
+            self.copy_to_name(&*deleted, &path, other.is_some())?;
             tracing::warn!(
                 file = %path.display(),
-                "the file of a segment was deleted while it was in use, and is written again; find \
-                 out what deletes files in the data directory"
+                "the file of a segment was deleted or moved while it was in use, and is written \
+                 again; find out what changes files in the data directory"
             );
         }
         self.shared.files.forget(self.id);
         Ok(())
     }
 
-    /// As [`Segment::restore_if_deleted`], for a caller that can go on without it.
-    pub(crate) fn try_to_restore(&self) {
-        if let Err(error) = self.restore_if_deleted() {
-            tracing::error!(
-                segment = %self.id, %error,
-                "the file of a segment was deleted while it is in use, and cannot be written again; \
-                 will retry; make room on the disk, and do not stop the node until then"
-            );
-        }
+    /// As [`Segment::restore_if_deleted`], for a writer. Returns the old file if that stays in use.
+    /// Opening the log by its name would then split the segment between two files.
+    pub(crate) fn try_to_restore(&self) -> Option<Arc<dyn DiskFile>> {
+        let error = self.restore_if_deleted().err()?;
+        tracing::error!(
+            segment = %self.id, %error,
+            "the file of a segment was deleted or moved while it is in use, and cannot be written \
+             again; will retry; make room on the disk, and do not stop the node until then"
+        );
+        self.shared.files.get_open(self.id)
     }
 
-    /// Returns whether the deleted file should get its name back. Another file may have it now, which
-    /// an operator has put back from a backup. That one stays, unless the deleted one is all that an
-    /// open segment has reached.
-    fn clear_name(&self, deleted: &dyn DiskFile, path: &Path) -> io::Result<bool> {
-        match self.shared.disk.open(path, OpenMode::Read) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(true),
-            other => drop(other?),
-        }
-        let bytes = deleted.len_bytes()?;
+    /// Whether the deleted file gets its name back from another one, which an operator may have taken
+    /// from a backup. It does if it is longer, or has all that an open segment has reached.
+    fn is_better_than(&self, bytes: u64, other_bytes: u64) -> bool {
         let reached = self.shared.ends.get(self.id);
-        if reached.is_none_or(|reached| bytes < reached.bytes) {
-            return Ok(false);
-        }
-        let note = QuarantineNote { reason: QuarantineReason::SecondCopy, is_committed: false };
-        self.shared.quarantine.move_file(path, note)?;
-        Ok(true)
+        bytes > other_bytes || reached.is_some_and(|reached| bytes >= reached.bytes)
     }
 
-    fn copy_to_name(&self, deleted: &dyn DiskFile, path: &Path) -> io::Result<()> {
+    fn copy_to_name(&self, deleted: &dyn DiskFile, path: &Path, is_taken: bool) -> io::Result<()> {
         let disk = &self.shared.disk;
         let dir = &self.shared.dir;
-        if disk.free_bytes(dir)? < deleted.len_bytes()? {
+        // This also fails if the store's directory is gone, as after an unmount. Nothing is created then.
+        let free = disk.free_bytes(dir)?.saturating_sub(self.shared.config.reserve_bytes / 2);
+        if free < deleted.len_bytes()? {
             return Err(io::ErrorKind::StorageFull.into());
+        }
+        if is_taken {
+            let note = QuarantineNote { reason: QuarantineReason::SecondCopy, is_committed: false };
+            self.shared.quarantine.move_file(path, note)?;
         }
         let partition_dir = path::partition_dir(dir, self.id.partition);
         disk.create_dir_all(&partition_dir)?;

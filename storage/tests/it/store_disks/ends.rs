@@ -266,7 +266,8 @@ fn the_file_of_another_partition_is_not_served_as_an_open_segment() {
 #[test]
 fn a_log_that_is_deleted_while_it_is_open_is_written_again_with_all_its_batches() {
     type Case = (&'static str, fn(&Path));
-    let cases: [Case; 3] = [
+    let cases: [Case; 4] = [
+        ("moved", |log| fs::rename(log, log.with_extension("moved")).unwrap()),
         ("the file", |log| fs::remove_file(log).unwrap()),
         ("the directory", |log| fs::remove_dir_all(log.parent().unwrap()).unwrap()),
         ("replaced", |log| {

@@ -128,7 +128,7 @@ impl DiskFile for OpenFile {
         self.file.set_len_bytes(bytes)
     }
 
-    fn is_deleted(&self) -> io::Result<bool> {
-        self.file.is_deleted()
+    fn is_at(&self, path: &Path) -> io::Result<bool> {
+        self.file.is_at(path)
     }
 }
