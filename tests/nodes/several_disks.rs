@@ -239,12 +239,15 @@ fn disks_are_added_drained_and_removed_and_logs_move_while_no_record_is_lost() -
 
 #[test]
 #[ignore = "has faults: .ci/run runs it"]
-fn a_damaged_or_missing_list_of_disks_is_written_again_from_its_copy() -> Result<()> {
+fn a_damaged_or_missing_file_that_names_the_disks_is_written_again() -> Result<()> {
     let folder = folder()?;
     let data = folder.path().join("data");
     let mut node = Node::start(&data, settings(folder.path(), ""))?;
-    for name in ["disks.json", "disks-copy.json", "disks.json"] {
-        let file = data.join("node_1").join(name);
+    let second = folder.path().join("second/node_1");
+    until("the marks", || second.join("marks").exists())?;
+    let lists =
+        ["disks.json", "disks-copy.json", "disks.json"].map(|name| data.join("node_1").join(name));
+    for file in lists.into_iter().chain([second.join("disk.json")]) {
         for is_deleted in [false, true] {
             node.terminate()?;
             if is_deleted {

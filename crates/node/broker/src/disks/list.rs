@@ -18,7 +18,7 @@ use walrus_host::fs;
 use walrus_storage::store::WAL_FOLDER;
 use walrus_types::{NodeId, SegmentId, StorageId};
 
-use crate::data_dir::{DataDirError, file, folder_of};
+use crate::data_dir::{DataDirError, file, folder_of, marks::Marks, slots::Found};
 
 const LIST: &str = "disks.json";
 const COPY: &str = "disks-copy.json";
@@ -140,6 +140,22 @@ impl Entry {
                         mark.display()
                     ));
                 }
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes a damaged or missing `disk.json` again, if the marks beside it are those of the node.
+    pub(super) fn mend_marks(&self, dir: &Path, node: NodeId) -> Result<(), DataDirError> {
+        let own = (self.number > 0).then(|| self.folders(dir, node).0);
+        for folder in own.iter().chain(&self.wal) {
+            let is_lost = matches!(id_in(folder), Ok(None) | Err(DataDirError::Damaged { .. }));
+            if is_lost
+                && let Found::Intact(_, there) = Marks::read(folder)
+                && Marks::of_node(dir).is_some_and(|marks| marks.owner == there.owner)
+            {
+                tracing::warn!(folder = %folder.display(), "{MARK} is damaged or missing, and is written again");
+                self.mark(folder)?;
             }
         }
         Ok(())

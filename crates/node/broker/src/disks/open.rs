@@ -145,7 +145,8 @@ impl Disks {
         let mut inside = fs::read_dir(&own).map_err(failed("list", &own))?;
         if inside.any(|entry| entry.map_or(true, |entry| fs::is_dir(entry.path()))) {
             return Err(DiskError(format!(
-                "{} has data of another disk or cluster; delete it if nobody needs it",
+                "{} has data of another disk or cluster, or this node has lost its disks.json; \
+                 restore that file if so, and otherwise move the directory away",
                 own.display()
             )));
         }
@@ -254,6 +255,7 @@ impl Site {
         if let Some(why) = &entry.failed {
             return Err(DiskError(why.clone()));
         }
+        entry.mend_marks(&self.dir, self.config.node.id)?;
         entry.check(&self.dir, self.config.node.id).map_err(DiskError)?;
         let (own, old) = self.folders(entry);
         let lock = if entry.number > 0 { Some(data_dir::hold(&own)?) } else { None };
