@@ -32,7 +32,8 @@ fn leaderless(status: &ClusterStatus) -> Option<Finding> {
         many => format!("{many} partitions have no leader: clients cannot use them"),
     };
     let next = start_or_else(affected, "wait: the controller elects leaders");
-    Some(with_topics(critical(FindingCode::Leaderless, "cluster", what), affected).next(next))
+    let finding = with_topics(critical(FindingCode::Leaderless, "cluster", what), affected);
+    Some(if_lost_for_good(finding.next(next), affected, "unsafe-seal"))
 }
 
 fn below_min_insync(status: &ClusterStatus) -> Option<Finding> {
@@ -68,7 +69,8 @@ fn unreachable(status: &ClusterStatus) -> Option<Finding> {
         ),
     };
     let next = start_or_else(affected, "see which nodes hold them: walrusctl node list");
-    Some(with_topics(critical(FindingCode::Unreachable, "cluster", what), affected).next(next))
+    let finding = with_topics(critical(FindingCode::Unreachable, "cluster", what), affected);
+    Some(if_lost_for_good(finding.next(next), affected, "give-up"))
 }
 
 fn loss(status: &ClusterStatus) -> Option<Finding> {
@@ -158,6 +160,18 @@ fn factors_differ(status: &ClusterStatus) -> Option<Finding> {
 /// is down would help.
 fn start_or_else(affected: &AffectedTopics, otherwise: &str) -> String {
     if affected.nodes.is_empty() { otherwise.to_owned() } else { start(&affected.nodes) }
+}
+
+/// Adds the `walrusctl segment` command that goes on without the nodes that are down.
+fn if_lost_for_good(finding: Finding, affected: &AffectedTopics, command: &str) -> Finding {
+    let Some(partition) = &affected.example else { return finding };
+    if affected.nodes.is_empty() {
+        return finding;
+    }
+    finding.last_resort(
+        format!("if a disk is lost for good: walrusctl segment {command} {partition}"),
+        format!("the records of {partition} that no running node has, which its plan lists"),
+    )
 }
 
 /// Adds the affected topics to the message, and one of their partitions as the thing to look at.

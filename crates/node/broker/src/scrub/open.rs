@@ -59,6 +59,10 @@ impl AwaitedRolls {
             return;
         }
         let metadata = broker.metadata();
+        // A partition without a leader has a finding of its own, with the step that seals the segment.
+        if !metadata.partition(id.partition).is_some_and(|chain| metadata.is_led(chain)) {
+            return;
+        }
         let Some(topic) = metadata.topic(id.partition.topic) else { return };
         let topic = topic.name.to_string();
         let partition = id.partition.partition;
