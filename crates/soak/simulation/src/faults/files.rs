@@ -103,7 +103,13 @@ impl Victim<'_> {
                 at = written_end(&content).saturating_sub(1 + random.index(LAST_BYTES));
                 self.drive.flip(path, at as u64, mask)?;
             }
-            FileHarm::UnreadableSector => self.drive.make_unreadable(path, at as u64)?,
+            FileHarm::UnreadableSector => {
+                // The kernel reads whole pages, so the rest of that page is no copy either.
+                let start = at - at % PAGE_BYTES;
+                let page = vec![0; PAGE_BYTES.min(content.len().saturating_sub(start))];
+                self.drive.overwrite(path, start as u64, &page)?;
+                self.drive.make_unreadable(path, at as u64)?;
+            }
             FileHarm::LostWrite => at = self.lose_write(path, &content, random)?.start,
             FileHarm::MisdirectedWrite => {
                 let page = self.lose_write(path, &content, random)?;

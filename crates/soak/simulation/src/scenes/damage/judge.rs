@@ -147,7 +147,7 @@ impl Judge<'_> {
         if record.transaction.is_some() {
             let is_unnoticed =
                 self.model.evidence == Evidence::Nothing && self.model.may_lose_any();
-            let is_forgotten = self.model.may_lose_marker_after(record.offset)
+            let is_forgotten = self.model.may_lose_batch_after(record.offset)
                 && self.may_be_forgotten(records, index);
             // Only a loss that nobody can notice may publish an aborted record.
             if is_unnoticed || (is_wanted && (is_forgotten || self.shown.is_recovered)) {
@@ -220,7 +220,7 @@ mod tests {
                 offset: *offset,
                 key: String::new(),
                 value: vec![number],
-                transaction: Some(aborted).filter(|_| usize::from(number) + 1 == offsets.len()),
+                transaction: (usize::from(number) + 1 == offsets.len()).then_some(aborted),
                 drafted_at: Duration::from_secs(number.into()),
             });
         }

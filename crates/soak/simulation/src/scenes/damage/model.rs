@@ -137,10 +137,10 @@ impl Model {
             || self.leaks.iter().any(|time| time.contains(&record.drafted_at))
     }
 
-    /// Whether a marker behind this offset may be lost, in any partition.
-    pub(super) fn may_lose_marker_after(&self, offset: i64) -> bool {
-        !self.leaks.is_empty()
-            || self.doomed.iter().any(|mark| mark.is_marker && mark.offset > offset)
+    /// Whether a batch behind this offset may be lost, in any partition. Nobody can tell afterwards
+    /// that it was no marker.
+    pub(super) fn may_lose_batch_after(&self, offset: i64) -> bool {
+        !self.leaks.is_empty() || self.doomed.iter().any(|mark| mark.offset > offset)
     }
 
     /// Whether anything may be lost, also of the internal topics.

@@ -137,7 +137,10 @@ impl<'a> Operator<'a> {
         let mut findings = Vec::new();
         match site.cluster.admin().health().await {
             Ok(health) => findings = health.findings,
-            Err(why) => troubles.push(format!("health: {why}")),
+            Err(why) => {
+                named.extend(Remedy::named_in(&why.to_string()));
+                troubles.push(format!("health: {why}"));
+            }
         }
         let has_quorum = troubles.is_empty();
         findings.retain(|finding| finding.severity > Severity::Note);
@@ -156,6 +159,13 @@ impl<'a> Operator<'a> {
                 }
                 troubles.push(format!("{} does not serve: {error}", node.id));
             }
+        }
+        // The runbook gives up the records that only a lost node had before it removes that node.
+        if named
+            .iter()
+            .any(|remedy| matches!(remedy, Remedy::GiveUp { .. } | Remedy::UnsafeSeal { .. }))
+        {
+            named.retain(|remedy| !matches!(remedy, Remedy::ReplaceNode(_)));
         }
         self.note_cuts().await;
         if self.may_lack_topic.get() && troubles.is_empty() {
