@@ -187,10 +187,7 @@ fn build(shared: &Arc<Shared>, finished: Finished) -> Result<(Writer, Vec<Damage
     let Finished { recovered, states, unsynced, .. } = finished;
     let mut handles: Vec<Arc<Segment>> = Vec::with_capacity(recovered.len());
     let mut damage = Vec::new();
-    for Recovered { id, state, damage: found, was_cut } in recovered {
-        if was_cut {
-            shared.ends.note_truncation(id);
-        }
+    for Recovered { id, state, damage: found, .. } in recovered {
         if !found.is_empty() {
             shared.note_damage(id);
         }

@@ -49,8 +49,15 @@ pub struct Reached {
     /// The greatest offset of [`Segment::note_committed`](crate::segment::Segment::note_committed),
     /// but at most `end`.
     pub committed: Offset,
-    /// The segment was truncated since, so other batches may have taken the place of these.
-    pub was_truncated: bool,
+    /// The file was truncated or has been written again, so other batches may have taken the place
+    /// of these.
+    pub is_rewritten: bool,
+}
+
+impl Reached {
+    pub(crate) const fn spot(&self) -> Spot {
+        Spot { offset: self.end, position: self.bytes, max_before: self.max_timestamp }
+    }
 }
 
 /// The ends of a store's open segments.
@@ -89,11 +96,18 @@ impl Ends {
         self.known.lock().ends.get(&id).copied()
     }
 
-    /// Records that the segment is durable up to `end`.
+    /// Records that the segment is durable up to `end`. An end that does not rise stays.
     pub(crate) fn raise(&self, id: SegmentId, end: Spot) {
         let mut known = self.known.lock();
         let before = known.ends.get(&id).copied();
         if end.offset <= before.map_or(id.base, |before| before.end) {
+            if let Some(reached) = known.ends.get_mut(&id)
+                && reached.spot() != end
+                && !reached.is_rewritten
+            {
+                reached.is_rewritten = true;
+                known.changed.insert(id);
+            }
             return;
         }
         assert!(end.position > 0, "{id} has no bytes, but ends at {}", end.offset);
@@ -102,7 +116,7 @@ impl Ends {
             bytes: end.position,
             max_timestamp: end.max_before,
             committed: before.map_or(id.base, |before| before.committed),
-            was_truncated: false,
+            is_rewritten: false,
         };
         known.ends.insert(id, reached);
         known.changed.insert(id);
@@ -115,15 +129,6 @@ impl Ends {
         let committed = committed.min(reached.end);
         if committed > reached.committed {
             reached.committed = committed;
-            known.changed.insert(id);
-        }
-    }
-
-    /// Records that the segment's file was truncated. The end stays.
-    pub(crate) fn note_truncation(&self, id: SegmentId) {
-        let known = &mut *self.known.lock();
-        if let Some(reached) = known.ends.get_mut(&id) {
-            reached.was_truncated = true;
             known.changed.insert(id);
         }
     }

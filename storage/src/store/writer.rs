@@ -207,7 +207,6 @@ impl Writer {
         let may_use_name = is_large && segment.try_to_restore().is_none();
         let file = self.unsynced.log(&*shared.disk, &shared.files, &shared.dir, id)?;
         if let Some(cut) = piece.file_cut {
-            shared.ends.note_truncation(id);
             let cut_off = |source| failed(&path(), "cut", source);
             if file.len_bytes().map_err(cut_off)? > cut {
                 file.set_len_bytes(cut).map_err(cut_off)?;

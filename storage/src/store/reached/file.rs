@@ -12,7 +12,7 @@
 //! ```
 //!
 //! All numbers are little-endian. A record with 0 bytes forgets its segment, and the highest bit of
-//! the bytes says that the segment was truncated. Versions before 0.5 ignore the files.
+//! the bytes is `Reached::is_rewritten`. Versions before 0.5 ignore the files.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -41,7 +41,7 @@ const COUNT_AT: usize = 24;
 const HEADER_BYTES: usize = 28;
 const RECORD_BYTES: usize = 68;
 const CRC_BYTES: usize = 4;
-const TRUNCATED: u64 = 1 << 63;
+const REWRITTEN: u64 = 1 << 63;
 
 /// What the files have.
 #[derive(Debug, Default)]
@@ -168,7 +168,7 @@ impl Block {
             bytes: 0,
             max_timestamp: TimestampMs::NONE,
             committed: id.base,
-            was_truncated: false,
+            is_rewritten: false,
         };
         let reached = reached.unwrap_or(&nothing);
         let bytes = &mut self.bytes;
@@ -178,8 +178,8 @@ impl Block {
         bytes.put_i32_le(id.epoch.0);
         bytes.put_u32_le(id.revision);
         bytes.put_i64_le(reached.end.0);
-        bytes.put_u64_le(if reached.was_truncated {
-            reached.bytes | TRUNCATED
+        bytes.put_u64_le(if reached.is_rewritten {
+            reached.bytes | REWRITTEN
         } else {
             reached.bytes
         });
@@ -248,8 +248,8 @@ fn decode_record(mut record: &[u8]) -> (SegmentId, Reached) {
     let bytes = record.get_u64_le();
     let reached = Reached {
         end,
-        bytes: bytes & !TRUNCATED,
-        was_truncated: bytes & TRUNCATED != 0,
+        bytes: bytes & !REWRITTEN,
+        is_rewritten: bytes & REWRITTEN != 0,
         max_timestamp: TimestampMs(record.get_i64_le()),
         committed: Offset(record.get_i64_le()),
     };
@@ -273,7 +273,7 @@ mod tests {
             bytes: 500,
             max_timestamp,
             committed: Offset(71),
-            was_truncated: true,
+            is_rewritten: true,
         }
     }
 

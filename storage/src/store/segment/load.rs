@@ -175,12 +175,7 @@ impl Segment {
     /// Reads the log again unless the scan has found exactly what the record of ends says.
     fn end_before_foreign(&self, log: &Log<'_>, scanned: &Scanned) -> io::Result<Option<Spot>> {
         let Some(reached) = self.shared.ends.get(self.id) else { return Ok(None) };
-        let recorded = Spot {
-            offset: reached.end,
-            position: reached.bytes,
-            max_before: reached.max_timestamp,
-        };
-        if reached.was_truncated || (scanned.end == recorded && scanned.holes.is_empty()) {
+        if reached.is_rewritten || (scanned.end == reached.spot() && scanned.holes.is_empty()) {
             return Ok(None);
         }
         foreign::end_of_own(log, self.first_spot(), &reached)

@@ -329,3 +329,20 @@ fn a_misdirected_write_adds_no_batch_of_another_partition_behind_the_damage() {
     let running = Running::open(dir.path());
     assert_eq!(running.store.segment(own).load().unwrap().end, Offset(6));
 }
+
+#[test]
+fn other_batches_that_complete_a_shortened_file_are_the_segments_own() {
+    let dir = tempfile::tempdir().unwrap();
+    let id = id(0, 0, 1);
+    let mut running = Running::open(dir.path());
+    running.append(id, 3);
+    running.driver.close(running.store).unwrap();
+    truncate(&log_path(dir.path(), id), BATCH);
+    let mut running = Running::open(dir.path());
+    let segment = running.store.segment(id);
+    segment.load().unwrap();
+    segment.append(batch_of(id, 3, 6, 10, 0), Box::new(drop)).unwrap();
+    drop(segment);
+    running.driver.close(running.store).unwrap();
+    assert_eq!(Running::open(dir.path()).store.segment(id).end().unwrap(), Offset(9));
+}
