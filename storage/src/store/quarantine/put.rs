@@ -12,7 +12,7 @@ use super::{
     entry::{QuarantineContent, QuarantineId, QuarantineNote, Quarantined},
 };
 use crate::{
-    disk::{DiskFile, OpenMode},
+    disk::{DiskFile, OpenMode, unreadable::read_readable},
     store::{
         RemoveError, Store,
         reserve::Use,
@@ -113,7 +113,7 @@ impl Store {
         self.shared().quarantine.copy_in(|file| {
             let mut buffer = vec![0; CHUNK_BYTES_MAX];
             let mut bytes = 0;
-            while let read @ 1.. = log.read_at(&mut buffer, intact.bytes + bytes)? {
+            while let read @ 1.. = read_readable(&*log, &mut buffer, intact.bytes + bytes)? {
                 self.write_within_reserve(file, &buffer[..read], bytes)?;
                 bytes += in_file(read);
             }
