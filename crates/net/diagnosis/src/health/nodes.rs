@@ -216,7 +216,9 @@ fn hanging(id: NodeId, all: &[HangingTransaction]) -> Option<Finding> {
 
 /// Damage that the scrubber could not heal.
 fn damaged(id: NodeId, all: &[DamagedSegment], kind: DamageKind) -> Option<Finding> {
-    let all: Vec<_> = all.iter().filter(|segment| segment.kind == kind).collect();
+    let mut all: Vec<_> = all.iter().filter(|segment| segment.kind == kind).collect();
+    // Internal topics come first, because giving up other records needs their coordinators.
+    all.sort_by_key(|segment| !segment.topic.starts_with("__"));
     let DamagedSegment { topic, partition, from, to, why, .. } = all.first()?;
     let more = and_more(&all);
     let state = format!("the producer state at offset {to} of {topic}/{partition}{more}");

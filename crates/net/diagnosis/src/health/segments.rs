@@ -33,7 +33,7 @@ fn leaderless(status: &ClusterStatus) -> Option<Finding> {
     };
     let next = start_or_else(affected, "wait: the controller elects leaders");
     let finding = with_topics(critical(FindingCode::Leaderless, "cluster", what), affected);
-    Some(if_lost_for_good(finding.next(next), affected, "unsafe-seal"))
+    Some(without_replicas(finding.next(next), affected, "unsafe-seal"))
 }
 
 fn below_min_insync(status: &ClusterStatus) -> Option<Finding> {
@@ -70,7 +70,7 @@ fn unreachable(status: &ClusterStatus) -> Option<Finding> {
     };
     let next = start_or_else(affected, "see which nodes hold them: walrusctl node list");
     let finding = with_topics(critical(FindingCode::Unreachable, "cluster", what), affected);
-    Some(if_lost_for_good(finding.next(next), affected, "give-up"))
+    Some(without_replicas(finding.next(next), affected, "give-up"))
 }
 
 fn loss(status: &ClusterStatus) -> Option<Finding> {
@@ -162,14 +162,16 @@ fn start_or_else(affected: &AffectedTopics, otherwise: &str) -> String {
     if affected.nodes.is_empty() { otherwise.to_owned() } else { start(&affected.nodes) }
 }
 
-/// Adds the `walrusctl segment` command that goes on without the nodes that are down.
-fn if_lost_for_good(finding: Finding, affected: &AffectedTopics, command: &str) -> Finding {
+/// Adds the `walrusctl segment` command that goes on without the replicas that are missing.
+fn without_replicas(finding: Finding, affected: &AffectedTopics, command: &str) -> Finding {
     let Some(partition) = &affected.example else { return finding };
-    if affected.nodes.is_empty() {
-        return finding;
-    }
+    let condition = if affected.nodes.is_empty() {
+        "if this lasts for minutes, because too many replicas have lost records"
+    } else {
+        "if a disk is lost for good"
+    };
     finding.last_resort(
-        format!("if a disk is lost for good: walrusctl segment {command} {partition}"),
+        format!("{condition}: walrusctl segment {command} {partition}"),
         format!("the records of {partition} that no running node has, which its plan lists"),
     )
 }
