@@ -116,9 +116,11 @@ impl Judge<'_> {
             let is_before_end = cut.cause != CutCause::Gap || record.offset < cut.divides.0;
             *partition == record.partition && cut.from.0 <= record.offset && is_before_end
         };
+        // A compaction may remove a cut from the chain before the operator has seen it.
+        let has_cut = self.shown.cuts.iter().any(covers) || self.ledger.is_compacted();
         let lacking = if self.shown.is_recovered {
             return Ok(());
-        } else if !self.shown.cuts.iter().any(covers) {
+        } else if !has_cut {
             "its chain has no cut there"
         } else if !self.shown.has_finding {
             "health has had no finding about it"

@@ -58,6 +58,8 @@ pub(super) struct Model {
     /// Only one node is harmed, and the topic has other replicas.
     has_spared_a_replica: bool,
     doomed: BTreeSet<Mark>,
+    /// An only replica has lost a batch that compaction had emptied. Its offsets have to be given up.
+    has_lost_empty_batch: bool,
     /// Batches that look intact, but that Walrus cannot be expected to use.
     void: BTreeSet<Place>,
     /// The times in which a node may have written to a file that was deleted.
@@ -88,6 +90,9 @@ impl Model {
         let offsets: Vec<_> = doomed.iter().map(|mark| mark.offset).collect();
         tracing::info!(node = %blow.node, ?offsets, "these offsets have no intact copy any more");
         self.doomed.extend(doomed);
+        let is_gone = |found: &Found| blow.after.iter().all(|after| after.place != found.place);
+        self.has_lost_empty_batch |= blow.replicas == 1
+            && blow.before.iter().any(|found| found.marks.is_empty() && is_gone(found));
     }
 
     fn evidence_after(&self, blow: &Blow<'_>) -> Evidence {
@@ -155,7 +160,7 @@ impl Model {
     /// Whether every record has an intact copy, on a node that can know that it has them all.
     pub(super) fn must_heal_itself(&self) -> bool {
         let has_proof = self.evidence == Evidence::OfEnd || self.has_spared_a_replica;
-        has_proof && !self.may_lose_any()
+        has_proof && !self.may_lose_any() && !self.has_lost_empty_batch
     }
 
     pub(super) fn doomed(&self) -> u64 {

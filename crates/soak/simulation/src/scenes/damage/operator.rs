@@ -169,8 +169,12 @@ impl<'a> Operator<'a> {
         }
         self.note_cuts().await;
         if self.may_lack_topic.get() && troubles.is_empty() {
-            // A recovery may have lost the topic, and its application needs one.
-            let created = Box::pin(site.cluster.try_create(&site.topic)).await;
+            // A recovery may have lost the topic, and its application needs one. The bucket may be lost too.
+            let mut topic = site.topic.clone();
+            topic
+                .config
+                .retain(|name, _| name != "remote.storage.enable" && !name.starts_with("local."));
+            let created = Box::pin(site.cluster.try_create(&topic)).await;
             self.may_lack_topic.set(created.is_err());
         }
         let mut seen = self.seen.borrow_mut();
