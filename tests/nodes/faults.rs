@@ -90,7 +90,8 @@ fn a_flipped_byte_in_a_segment_is_named_and_never_served() -> Result<()> {
     assert!(!holds(&fetch(&mut client, "flips", 0)?, "ayload-04"));
     let sound = fetch(&mut client, "flips", 10)?;
     assert!(sound.error_code == 0 && holds(&sound, "payload-10"), "other segments are served");
-    until("the report", || node.log().contains("offsets 4 to 4 of flips/0 are damaged"))
+    until("the report", || node.log().contains("offsets 4 to 4 of flips/0 are damaged"))?;
+    Ok(())
 }
 
 /// A node whose only copy of an entry, in the WAL, was damaged. `None` if the machine was so slow

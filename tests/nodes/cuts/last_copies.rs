@@ -97,5 +97,6 @@ fn a_node_that_is_older_than_its_bucket_leaves_it_alone_until_it_gets_another() 
     let another = folder.path().join("another");
     cluster.ctl(&["bucket", "replace", &format!("file://{}", another.display()), "--yes"])?;
     expect_no_finding(&cluster, "bucket_failing")?;
-    until("the new uploads", || has_text(&another, "diverged"))
+    until("the new uploads", || has_text(&another, "diverged"))?;
+    Ok(())
 }

@@ -68,9 +68,11 @@ impl Judge<'_> {
         let name = name_of(record);
         let is_quarantined =
             self.shown.quarantined.contains(&(record.offset, crc32c(&record.value)));
+        // The plan of a recovery says that only a restore would keep these records.
+        let is_given_up = self.shown.is_recovered && self.model.is_only_in_bucket(record);
         if is_quarantined {
             judged.quarantined += 1;
-        } else if self.model.may_lose(record) {
+        } else if self.model.may_lose(record) || is_given_up {
             judged.lost += 1;
         } else {
             return Err(Rule::IntactCopies.broken(format!(

@@ -58,6 +58,8 @@ pub(super) struct Model {
     /// Only one node is harmed, and the topic has other replicas.
     has_spared_a_replica: bool,
     doomed: BTreeSet<Mark>,
+    /// The records whose last copies are in the bucket.
+    only_in_bucket: BTreeSet<Mark>,
     /// An only replica has lost a batch that compaction had emptied. Its offsets have to be given up.
     has_lost_empty_batch: bool,
     /// Batches that look intact, but that Walrus cannot be expected to use.
@@ -90,6 +92,10 @@ impl Model {
         let offsets: Vec<_> = doomed.iter().map(|mark| mark.offset).collect();
         tracing::info!(node = %blow.node, ?offsets, "these offsets have no intact copy any more");
         self.doomed.extend(doomed);
+        let mut on_drives = blow.after.clone();
+        on_drives.retain(|found| found.place.node.is_some());
+        let on_drives = self.with_copies(&on_drives, blow.metadata);
+        self.only_in_bucket.extend(after.difference(&on_drives));
         let is_gone = |found: &Found| blow.after.iter().all(|after| after.place != found.place);
         self.has_lost_empty_batch |= blow.replicas == 1
             && blow.before.iter().any(|found| found.marks.is_empty() && is_gone(found));
@@ -136,10 +142,12 @@ impl Model {
     }
 
     pub(super) fn may_lose(&self, record: &Written) -> bool {
-        let is_record =
-            |mark: &Mark| mark.offset == record.offset && mark.value_crc == crc32c(&record.value);
-        self.doomed.iter().any(is_record)
+        is_among(&self.doomed, record)
             || self.leaks.iter().any(|time| time.contains(&record.drafted_at))
+    }
+
+    pub(super) fn is_only_in_bucket(&self, record: &Written) -> bool {
+        is_among(&self.only_in_bucket, record)
     }
 
     /// Whether a batch behind this offset may be lost, in any partition. Nobody can tell afterwards
@@ -166,6 +174,10 @@ impl Model {
     pub(super) fn doomed(&self) -> u64 {
         self.doomed.len() as u64
     }
+}
+
+fn is_among(marks: &BTreeSet<Mark>, record: &Written) -> bool {
+    marks.iter().any(|mark| mark.offset == record.offset && mark.value_crc == crc32c(&record.value))
 }
 
 /// The copies in the log of a running node that it will release, because it takes them for written.
