@@ -159,16 +159,12 @@ impl Segment {
         if !scanned.end_unknown {
             return Ok(scanned);
         }
-        let Err(unreadable) = check_readable(file, scanned.end.position, limit) else {
-            return Ok(scanned);
-        };
-        let reached = self.shared.ends.get(self.id);
-        if reached.is_some_and(|reached| reached.bytes > limit) {
-            // The file has lost its end too, so nothing could ever say where these bytes end.
+        if check_readable(file, scanned.end.position, limit).is_ok() {
             return Ok(scanned);
         }
-        // The disk may read these bytes tomorrow, so they must not be cut off as a damaged end.
-        let reached = reached.filter(|reached| reached.bytes == limit).ok_or(unreadable)?;
+        // The disk may read these bytes tomorrow, so they stay if the record says where they end.
+        let reached = self.shared.ends.get(self.id).filter(|reached| reached.bytes == limit);
+        let Some(reached) = reached else { return Ok(scanned) };
         self.shared.note_damage(self.id);
         log.end = Some(reached.end);
         let mut scanned = self.index_log(&log, stored, work)?;

@@ -158,7 +158,9 @@ impl Log<'_> {
             return Ok(None);
         }
         if next == self.limit {
-            let agrees = self.end.is_none_or(|known| known == end);
+            // No batch follows that could confirm the offsets, so the count of records has to.
+            let is_counted = i64::from(header.record_count) == end.0 - expected.0;
+            let agrees = self.end.map_or(is_counted, |known| known == end);
             return Ok(agrees.then_some((end, next)));
         }
         let whole = read_readable(self.file, &mut head, next)? == HEADER_BYTES;

@@ -83,8 +83,9 @@ fn copy_of_log(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
 #[test]
 fn a_segment_whose_file_has_lost_batches_is_known_to_be_short_after_a_crash() {
     type Case = (&'static str, fn(&Path), Option<i64>);
-    let cases: [Case; 5] = [
+    let cases: [Case; 6] = [
         ("intact", |_| {}, None),
+        ("the number of offsets", |log| flip(log, 9 * BATCH + 24), Some(27)),
         ("deleted", |log| fs::remove_file(log).unwrap(), Some(0)),
         ("older", |log| truncate(log, 4 * BATCH), Some(12)),
         ("torn", |log| truncate(log, 10 * BATCH - 10), Some(27)),
