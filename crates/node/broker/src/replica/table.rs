@@ -214,7 +214,11 @@ impl Replicas {
             if !chain.is_member(key, self.me) || segment.end().ok()? < sealed.end {
                 return None;
             }
-            if let Some(table) = read_state(&segment, sealed.end) {
+            // Until its seal, a segment that was given up still has the state of the lost records.
+            let is_stale = has_producers(segment.id())
+                && chain.gap_at_end(key).is_some()
+                && !segment.is_sealed().unwrap_or(false);
+            if !is_stale && let Some(table) = read_state(&segment, sealed.end) {
                 break table;
             }
             // Until its file is sealed, a segment of the leader has no state yet.
