@@ -25,6 +25,8 @@ pub(super) struct Shown {
     pub(super) has_finding: bool,
     /// The operator has confirmed `walrusd recover`, which warns of lost records and transactions.
     pub(super) is_recovered: bool,
+    /// The operator has confirmed `segment unsafe-seal`.
+    pub(super) is_sealed_by_force: bool,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -68,8 +70,9 @@ impl Judge<'_> {
         let name = name_of(record);
         let is_quarantined =
             self.shown.quarantined.contains(&(record.offset, crc32c(&record.value)));
-        // The plan of a recovery says that only a restore would keep these records.
-        let is_given_up = self.shown.is_recovered && self.model.is_only_in_bucket(record);
+        // The plans of both commands say that a restore or a fork would keep these records.
+        let is_warned = self.shown.is_recovered || self.shown.is_sealed_by_force;
+        let is_given_up = is_warned && self.model.is_only_in_bucket(record);
         if is_quarantined {
             judged.quarantined += 1;
         } else if self.model.may_lose(record) || is_given_up {

@@ -50,6 +50,7 @@ struct Seen {
     cuts: Vec<(i32, Cut)>,
     commands: Vec<String>,
     is_recovered: bool,
+    is_sealed_by_force: bool,
 }
 
 impl<'a> Operator<'a> {
@@ -123,6 +124,9 @@ impl<'a> Operator<'a> {
         if *remedy == Remedy::Recover && result.is_ok() {
             self.seen.borrow_mut().is_recovered = true;
             self.may_lack_topic.set(true);
+        }
+        if matches!(remedy, Remedy::UnsafeSeal { .. }) && result.is_ok() {
+            self.seen.borrow_mut().is_sealed_by_force = true;
         }
         site.run.count(&format!("damage: commands `{}`", remedy.name()), 1);
         self.seen.borrow_mut().commands.push(line);
@@ -230,6 +234,7 @@ impl<'a> Operator<'a> {
             cuts: seen.cuts.clone(),
             has_finding,
             is_recovered: seen.is_recovered,
+            is_sealed_by_force: seen.is_sealed_by_force,
             ..Shown::default()
         })
     }
