@@ -1,6 +1,6 @@
 use std::{collections::BTreeSet, path::Path};
 
-use super::{Draws, Proof};
+use super::{Draws, Proof, Round};
 use crate::{
     parse::{load, parse},
     requires::Bucket,
@@ -125,17 +125,30 @@ fn a_round_has_the_bucket_and_the_nodes_that_its_events_need() {
 fn the_next_round_has_the_pair_that_was_missed_and_no_other_event() {
     let rounds = everything().rounds.unwrap();
     let mut draws = Draws::new(&rounds, 1);
-    let missed = ("compaction", "undelete");
     let all = Proof::new(&rounds).verdict(None).pairs;
-    let others = all.iter().map(|pair| (&*pair.feature, &*pair.event));
-    let others: Vec<_> = others.filter(|pair| *pair != missed).collect();
-    let mut is_alone = false;
-    for _ in 0..12 {
+    let possible = all.iter().filter(|pair| !pair.excluded);
+    let mut others: Vec<_> = possible.map(|pair| (&*pair.feature, &*pair.event)).collect();
+    let has = |round: &Round<'_>, (feature, event): (&str, &str)| {
+        round.features.iter().any(|own| own.name == feature)
+            && round.events.iter().any(|own| own.name == event)
+    };
+    // The round that has the last new pairs misses one of them.
+    let mut unplanned = others.clone();
+    let (mut round, missed) = loop {
         let round = draws.next().unwrap();
+        let first = unplanned[0];
+        unplanned.retain(|pair| !has(&round, *pair));
+        if unplanned.is_empty() {
+            break (round, first);
+        }
+    };
+    others.retain(|pair| *pair != missed);
+    for _ in 0..2 {
         draws.learn(&round, &others);
-        is_alone |= round.words().contains(missed.0) && round.words().ends_with("events: undelete");
+        round = draws.next().unwrap();
+        assert!(has(&round, missed) && round.events.len() == 1, "{}", round.words());
     }
-    assert!(is_alone);
+    draws.learn(&round, &others);
     // A pair that cannot be reached does not keep all rounds small.
     assert!(draws.next().unwrap().events.len() > 1);
 }
