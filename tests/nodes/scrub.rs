@@ -51,6 +51,9 @@ fn a_flipped_byte_is_found_and_healed_as_soon_as_another_replica_answers() -> Re
     until("sealed segments", || files::sealed(&cluster, 2).len() >= 2)?;
     let (history, topics) = writing.stop()?;
     files::the_same_on_all(&cluster)?;
+    // Otherwise the node would heal its files from the batches in its memory.
+    cluster.node_mut(2).terminate()?;
+    cluster.node_mut(2).restart()?;
     let sealed: Vec<_> = files::sealed(&cluster, 2).into_keys().collect();
     let admin = cluster.node(2).admin();
 

@@ -94,7 +94,10 @@ fn a_finding_about_damage_outlasts_a_restart_and_ends_with_the_damage() -> Resul
     roll(&cluster)?;
     let file = segment_file(&cluster, 1)?;
     let intact = fs::read(&file)?;
+    // A running node would heal the file from the batches in its memory.
+    cluster.node_mut(1).terminate()?;
     flip_second_key(&file)?;
+    cluster.node_mut(1).restart()?;
     cluster.node(1).admin().until_contains("/v1/cluster/health", "segment_damaged")?;
     cluster.node_mut(1).terminate()?;
     // Nothing looks for damage after this start.
