@@ -244,7 +244,7 @@ fn a_damaged_or_missing_file_that_names_the_disks_is_written_again() -> Result<(
     let data = folder.path().join("data");
     let mut node = Node::start(&data, settings(folder.path(), ""))?;
     let second = folder.path().join("second/node_1");
-    until("the marks", || second.join("marks").exists())?;
+    until("the marks", || matches!(second.join("marks").try_exists(), Ok(true)))?;
     let lists =
         ["disks.json", "disks-copy.json", "disks.json"].map(|name| data.join("node_1").join(name));
     for file in lists.into_iter().chain([second.join("disk.json")]) {

@@ -36,7 +36,7 @@ fn a_file_that_is_deleted_under_a_running_node_is_written_again() -> Result<()> 
     let file = eventually("the file", || file_with(&cluster, 1, "before"))?;
     fs::remove_file(&file)?;
     write(&cluster, "after")?;
-    until("the file again", || file.exists())?;
+    until("the file again", || matches!(file.try_exists(), Ok(true)))?;
     stop(&mut cluster, 1)?;
     cluster.node_mut(1).restart()?;
     expect_keys(&cluster, TOPIC, &["before", "after"])?;

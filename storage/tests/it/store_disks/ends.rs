@@ -339,7 +339,7 @@ fn other_batches_that_complete_a_shortened_file_are_the_segments_own() {
     running.append(id, 3);
     running.driver.close(running.store).unwrap();
     truncate(&log_path(dir.path(), id), BATCH);
-    let mut running = Running::open(dir.path());
+    let running = Running::open(dir.path());
     let segment = running.store.segment(id);
     segment.load().unwrap();
     segment.append(batch_of(id, 3, 6, 10, 0), Box::new(drop)).unwrap();
