@@ -48,10 +48,10 @@ pub(super) async fn check(broker: &Broker, bucket: &Bucket) -> Result<(), Bucket
 
 /// The metadata soon passes the bucket's version, so the next start could not see this any more.
 async fn remember(broker: &Broker, url: String) -> Result<(), BucketFailure> {
-    let (tell, told) = oneshot::channel();
-    let done = Box::new(move |outcome| drop(tell.send(outcome)));
+    let (sender, receiver) = oneshot::channel();
+    let done = Box::new(move |outcome| drop(sender.send(outcome)));
     let stored = broker.store.first().put_control(AHEAD, Bytes::from(url), done);
     stored.map_err(BucketFailure::local)?;
-    told.await.map_err(BucketFailure::local)?.map_err(BucketFailure::local)?;
+    receiver.await.map_err(BucketFailure::local)?.map_err(BucketFailure::local)?;
     Ok(())
 }

@@ -340,7 +340,7 @@ pub(crate) fn erasure(
     let chain = metadata.partition(segment.partition)?;
     let deleted_before = metadata.deleted_before(segment.partition)?;
     if is_uncommitted {
-        // Their producers have sent them again, and those copies may already be deleted.
+        // The producers retried these batches, and a deletion may have removed the retries.
         return (deleted_before.max(chain.cleaned().to) > first).then_some(Erasure::Expired);
     }
     // The log start offset of an internal topic moves whenever its state is written again.
