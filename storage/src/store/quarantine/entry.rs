@@ -70,6 +70,8 @@ pub enum QuarantineReason {
     BeyondCut,
     /// The segment was sealed before these records, and nothing says that they were committed.
     Uncommitted,
+    /// A cut has aborted their transaction, which may have been committed, and compaction removes them.
+    Undecided,
     /// Another copy took its place, and may lack some of its records.
     SecondCopy,
     /// A damaged file that may have intact records.
@@ -90,6 +92,7 @@ impl QuarantineReason {
         Self::BeyondSeal,
         Self::BeyondCut,
         Self::Uncommitted,
+        Self::Undecided,
         Self::SecondCopy,
         Self::Damaged,
         Self::KeptFile,
@@ -107,6 +110,7 @@ impl QuarantineReason {
             Self::BeyondSeal => "beyond_seal",
             Self::BeyondCut => "beyond_cut",
             Self::Uncommitted => "uncommitted",
+            Self::Undecided => "undecided",
             Self::SecondCopy => "second_copy",
             Self::Damaged => "damaged",
             Self::KeptFile => "kept_file",

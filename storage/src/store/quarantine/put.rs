@@ -1,6 +1,7 @@
-//! The ways into the quarantine: a whole segment, its tail, any file, and an entry of another disk.
+//! The ways into the quarantine: a whole segment, its tail, single batches, any file, and an entry of
+//! another disk.
 
-use std::{io, path::Path, sync::Arc, time::SystemTime};
+use std::{io, ops::Range, path::Path, sync::Arc, time::SystemTime};
 
 use walrus_types::{
     Offset, SegmentId,
@@ -91,6 +92,25 @@ impl Store {
             return Ok(None);
         }
         self.shared().quarantine.copy_in(|file| self.write_tail(&segment, from, end, note, file))
+    }
+
+    /// Stores intact batches of a segment, which need not be on this disk; `None` if there are none.
+    /// Their offsets must rise. The entry is durable, and storing the same batches again makes no
+    /// second one. Blocks on the disk.
+    ///
+    /// # Errors
+    /// [`QuarantineError`]; there is no entry then.
+    pub fn quarantine_batches(
+        &self,
+        id: SegmentId,
+        batches: &[u8],
+        note: QuarantineNote,
+    ) -> Result<Option<Arc<Quarantined>>, QuarantineError> {
+        self.shared().quarantine.copy_in(|file| {
+            let mut copied = Copied::default();
+            self.write_batches(file, batches, &mut copied)?;
+            Ok(copied.entry(id, note))
+        })
     }
 
     /// Copies the bytes after the last intact batch of a segment; `None` if there are none. The copy
@@ -192,9 +212,7 @@ impl Store {
         note: QuarantineNote,
         file: &dyn DiskFile,
     ) -> Result<Option<Quarantined>, QuarantineError> {
-        let mut first = None;
-        let mut bytes = 0;
-        let mut checksum: u32 = 0;
+        let mut copied = Copied::default();
         while from < end {
             let chunk = match segment.read(from, end, CHUNK_BYTES_MAX) {
                 Ok(chunk) if chunk.total > 0 => chunk,
@@ -205,20 +223,26 @@ impl Store {
                 Ok(_) | Err(ReadError::Damaged { .. }) => break,
                 Err(why) => return Err(why.into()),
             };
-            let batches = chunk.bytes.concat();
-            for (header, _) in walrus_types::batch::batches(&batches).flatten() {
-                first.get_or_insert(header.base_offset);
-                checksum = chained(checksum, &header);
-            }
-            self.write_within_reserve(file, &batches, bytes)?;
-            bytes += in_file(batches.len());
+            self.write_batches(file, &chunk.bytes.concat(), &mut copied)?;
             from = chunk.next;
         }
-        let Some(first) = first else { return Ok(None) };
-        let content = QuarantineContent::Batches { segment: segment.id(), first };
-        let id = QuarantineId::of(&format!("{} {bytes} {checksum}", content.name()));
-        let at = Some(SystemTime::now().into());
-        Ok(Some(Quarantined { id, content, note, at, end: Some(from), bytes }))
+        Ok(copied.entry(segment.id(), note))
+    }
+
+    fn write_batches(
+        &self,
+        file: &dyn DiskFile,
+        batches: &[u8],
+        copied: &mut Copied,
+    ) -> Result<(), QuarantineError> {
+        self.write_within_reserve(file, batches, copied.bytes)?;
+        copied.bytes += in_file(batches.len());
+        for (header, _) in walrus_types::batch::batches(batches).flatten() {
+            let first = copied.offsets.as_ref().map_or(header.base_offset, |so_far| so_far.start);
+            copied.offsets = Some(first..header.end());
+            copied.checksum = chained(copied.checksum, &header);
+        }
+        Ok(())
     }
 
     /// A copy may use the reserve as far as a compaction does: both let something else be deleted.
@@ -232,6 +256,26 @@ impl Store {
             return Err(QuarantineError::NoRoom);
         }
         Ok(file.write_at(bytes, at)?)
+    }
+}
+
+/// The batches that a new entry has so far.
+#[derive(Default)]
+struct Copied {
+    offsets: Option<Range<Offset>>,
+    bytes: u64,
+    checksum: u32,
+}
+
+impl Copied {
+    /// The id follows from the batches, so a repeated copy replaces the first one.
+    fn entry(self, segment: SegmentId, note: QuarantineNote) -> Option<Quarantined> {
+        let Self { offsets, bytes, checksum } = self;
+        let Range { start: first, end } = offsets?;
+        let content = QuarantineContent::Batches { segment, first };
+        let id = QuarantineId::of(&format!("{} {bytes} {checksum}", content.name()));
+        let at = Some(SystemTime::now().into());
+        Some(Quarantined { id, content, note, at, end: Some(end), bytes })
     }
 }
 

@@ -2,15 +2,21 @@
 
 use std::io;
 
-use walrus_types::{Offset, batch::HEADER_BYTES};
+use walrus_types::{
+    Offset,
+    batch::{BatchHeader, HEADER_BYTES},
+};
 
 use super::entry::{QuarantineContent, QuarantineId};
-use crate::store::{
-    Store,
-    segment::{
-        CHUNK_BYTES_MAX,
-        scan::{Judged, Log, judge},
-        sizes::in_file,
+use crate::{
+    disk::unreadable::read_readable,
+    store::{
+        Store,
+        segment::{
+            CHUNK_BYTES_MAX,
+            scan::{Judged, Log, judge},
+            sizes::in_file,
+        },
     },
 };
 
@@ -27,7 +33,8 @@ pub struct QuarantineCursor {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct QuarantinePage {
-    /// Intact batches, back to back. Their offsets rise, with gaps where there is damage.
+    /// Intact batches, back to back. Their offsets rise, with gaps where batches are damaged or
+    /// were left out.
     pub batches: Vec<u8>,
     /// The bytes in which no batch is intact.
     pub damaged_bytes: u64,
@@ -58,6 +65,8 @@ impl Store {
                 let position = cursor.position + in_file(batch.len());
                 cursor = QuarantineCursor { position, offset: end };
                 page.batches.extend(batch);
+            } else if let Some(offset) = offset_after_hole(&log, cursor)? {
+                cursor.offset = offset;
             } else {
                 let next = log.next_good(cursor.offset, cursor.position)?;
                 let (offset, position) = next.unwrap_or((cursor.offset, log.limit));
@@ -74,7 +83,7 @@ impl Store {
 fn batch_at(log: &Log<'_>, cursor: QuarantineCursor) -> io::Result<Option<(Vec<u8>, Offset)>> {
     let mut bytes = vec![0; HEADER_BYTES];
     loop {
-        if log.file.read_at(&mut bytes, cursor.position)? < bytes.len() {
+        if read_readable(log.file, &mut bytes, cursor.position)? < bytes.len() {
             return Ok(None);
         }
         match judge(&bytes, cursor.offset, log.epoch, log.limit - cursor.position, log.end) {
@@ -83,4 +92,26 @@ fn batch_at(log: &Log<'_>, cursor: QuarantineCursor) -> io::Result<Option<(Vec<u
             Judged::Bad => return Ok(None),
         }
     }
+}
+
+/// The base offset of the batch at the cursor, if that is intact and the entry has left out the
+/// batches before it. No checksum covers an offset, so the next batch must not contradict it.
+fn offset_after_hole(log: &Log<'_>, cursor: QuarantineCursor) -> io::Result<Option<Offset>> {
+    let Some(offset) = base_offset_at(log, cursor.position)? else { return Ok(None) };
+    if offset <= cursor.offset {
+        return Ok(None);
+    }
+    let Some((batch, end)) = batch_at(log, QuarantineCursor { offset, ..cursor })? else {
+        return Ok(None);
+    };
+    let next = base_offset_at(log, cursor.position + in_file(batch.len()))?;
+    Ok(next.is_none_or(|next| next >= end).then_some(offset))
+}
+
+fn base_offset_at(log: &Log<'_>, position: u64) -> io::Result<Option<Offset>> {
+    let mut head = [0; HEADER_BYTES];
+    if read_readable(log.file, &mut head, position)? < HEADER_BYTES {
+        return Ok(None);
+    }
+    Ok(BatchHeader::parse_prefix(&head).ok().map(|header| header.base_offset))
 }

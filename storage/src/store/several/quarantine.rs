@@ -48,6 +48,16 @@ impl Stores {
         }
     }
 
+    pub fn quarantine_batches(
+        &self,
+        id: SegmentId,
+        batches: &[u8],
+        note: QuarantineNote,
+    ) -> Result<Option<Arc<Quarantined>>, QuarantineError> {
+        let member = roomiest(self.members()).ok_or(QuarantineError::NoRoom)?;
+        member.store.quarantine_batches(id, batches, note)
+    }
+
     pub fn quarantine_damaged_end(
         &self,
         id: SegmentId,
@@ -92,8 +102,14 @@ impl Stores {
         from: &Member,
     ) -> Result<(), QuarantineError> {
         let mut others = self.members();
-        others.retain(|other| !other.drains && !other.store.is(&from.store));
-        let roomiest = others.iter().max_by_key(|other| other.store.shared().reserve.room());
-        from.store.hand_over_quarantined(entry, &roomiest.ok_or(QuarantineError::NoRoom)?.store)
+        others.retain(|other| !other.store.is(&from.store));
+        let to = roomiest(others).ok_or(QuarantineError::NoRoom)?;
+        from.store.hand_over_quarantined(entry, &to.store)
     }
+}
+
+/// The disk with the most room, of those that do not drain.
+fn roomiest(mut members: Vec<Member>) -> Option<Member> {
+    members.retain(|member| !member.drains);
+    members.into_iter().max_by_key(|member| member.store.shared().reserve.room())
 }

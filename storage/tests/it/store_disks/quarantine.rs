@@ -216,9 +216,39 @@ fn a_copy_with_other_records_at_the_same_offsets_is_not_deleted() {
         // The copy that was made later has something shorter in the place of the first batch.
         append(&first.segment(*id), batch_of(*id, 0, 3, 80, 0));
         fill(&first.segment(*id), 3);
-        fill(&second.segment(*id), 3);
+        fill(&second.segment(*id), 4);
     }
     let stores = Stores::new("first".into(), first);
     stores.add("second".into(), second).unwrap();
     assert_eq!(stores.quarantined().unwrap().len(), segments.len());
+}
+
+#[test]
+fn a_copy_of_a_damaged_tail_gives_back_every_intact_batch() {
+    let dir = tempfile::tempdir().unwrap();
+    let segment = id(0, 0, 1);
+    let store = open(dir.path());
+    let batches = fill(&store.segment(segment), 4);
+    store.segment(segment).seal(Offset(12)).unwrap();
+    store.close().unwrap();
+    flip(&log_path(dir.path(), segment), batches[0].len() + 100);
+
+    let store = open(dir.path());
+    let entry = store.quarantine_tail(segment, Offset(0), NOTE).unwrap().unwrap();
+    let intact = [&batches[0][..], &batches[2], &batches[3]].concat();
+    assert_eq!(content(&store, entry.id), (intact, 0));
+}
+
+#[test]
+fn a_damaged_offset_in_an_entry_hides_no_later_batch() {
+    let dir = tempfile::tempdir().unwrap();
+    let segment = id(0, 0, 1);
+    let store = open(dir.path());
+    let batches = [0, 9, 30].map(|base| batch_of(segment, base, 3, 200, 0));
+    let entry = store.quarantine_batches(segment, &batches.concat(), NOTE).unwrap().unwrap();
+    assert_eq!((content(&store, entry.id), entry.end), ((batches.concat(), 0), Some(Offset(33))));
+    // The second batch seems to begin at offset 265.
+    flip(&dir.path().join("quarantine").join(entry.file_name()), batches[0].len() + 6);
+    let intact = [&batches[0][..], &batches[2]].concat();
+    assert_eq!(content(&store, entry.id), (intact, batches[1].len() as u64));
 }
