@@ -15,22 +15,24 @@ use crate::{
 /// What the cluster has shown.
 #[derive(Debug, Default)]
 pub(super) struct Shown {
+    /// The topic of the records.
+    pub(super) topic: String,
     pub(super) uncommitted: Vec<Record>,
     pub(super) committed: Vec<Record>,
     /// The offset and the checksum of the value of each record in a quarantine that health names.
     pub(super) quarantined: BTreeSet<(i64, u32)>,
     /// The cuts that the chains have had at any time, each with its partition.
     pub(super) cuts: Vec<(i32, Cut)>,
-    /// A partition of any topic that has had a cut.
-    pub(super) any_cut: Option<String>,
+    /// The partitions of any topic that have had a cut, such as `orders/0`.
+    pub(super) with_cuts: BTreeSet<String>,
     /// By partition: the offset up to which compaction has come.
     pub(super) compacted_to: BTreeMap<i32, i64>,
     /// Health has had a finding about lost or damaged records.
     pub(super) has_finding: bool,
     /// The operator has confirmed `walrusd recover`, which warns of lost records and transactions.
     pub(super) is_recovered: bool,
-    /// The operator has confirmed `segment unsafe-seal`.
-    pub(super) is_sealed_by_force: bool,
+    /// The partitions for which the operator has confirmed `segment unsafe-seal`.
+    pub(super) sealed_by_force: BTreeSet<String>,
     /// The operator has run a command while a node with intact copies was down.
     pub(super) was_impatient: bool,
 }
@@ -69,9 +71,9 @@ impl Judge<'_> {
 
     /// This also protects the internal topics, whose records the ledger does not have.
     fn check_needless_cut(&self) -> Result<(), Failure> {
-        let Some(partition) = &self.shown.any_cut else { return Ok(()) };
-        let is_by_operator = self.shown.was_impatient || self.shown.is_sealed_by_force;
-        if self.model.must_heal_itself() && !is_by_operator {
+        let mut unforced = self.shown.with_cuts.difference(&self.shown.sealed_by_force);
+        let Some(partition) = unforced.next() else { return Ok(()) };
+        if self.model.must_heal_itself() && !self.shown.was_impatient {
             let what = format!("{partition} has a cut, although each record has an intact copy");
             return Err(Rule::IntactCopies.broken(what));
         }
@@ -88,11 +90,18 @@ impl Judge<'_> {
         let name = name_of(record);
         let is_quarantined =
             self.shown.quarantined.contains(&(record.offset, crc32c(&record.value)));
+        let partition = format!("{}/{}", self.shown.topic, record.partition);
+        let is_sealed_by_force = self.shown.sealed_by_force.contains(&partition);
         // The plans of both commands say that a restore or a fork would keep these records.
-        let is_warned = self.shown.is_recovered || self.shown.is_sealed_by_force;
+        let is_warned = self.shown.is_recovered || is_sealed_by_force;
         let is_given_up = is_warned && self.model.is_only_in_bucket(record);
+        // A loss may abort a committed transaction, whose records compaction then removes.
+        let may_look_compacted = self.ledger.is_compacted() && record.transaction.is_some();
+        let may_be_aborted = may_look_compacted && self.model.may_lose_outcome(record);
+        let is_undecided = may_be_aborted && self.may_be_forgotten(records, index);
         if is_quarantined
             && self.model.must_serve(record)
+            && !is_undecided
             && !is_warned
             && !self.shown.was_impatient
         {
@@ -101,11 +110,8 @@ impl Judge<'_> {
                  the evidence that the log has it"
             )));
         }
-        // An unnoticed loss may abort a committed transaction, whose records compaction then removes.
-        let may_look_compacted = self.ledger.is_compacted() && record.transaction.is_some();
-        let has_lost_commit = may_look_compacted
-            && self.model.evidence == Evidence::Nothing
-            && self.model.may_lose_outcome(record);
+        // Without a cut, nothing tells that abort from a true one.
+        let has_lost_commit = may_be_aborted && self.model.evidence == Evidence::Nothing;
         if is_quarantined {
             judged.quarantined += 1;
         } else if self.model.may_lose(record) || is_given_up || has_lost_commit {
@@ -139,7 +145,7 @@ impl Judge<'_> {
         let Some(reuser) = reuser else { return Ok(()) };
         let new = later[reuser].offset;
         // The plan of this command says that new records get the offsets of the absent node's.
-        let is_sealed_without_it = self.shown.is_sealed_by_force && self.shown.was_impatient;
+        let is_sealed_without_it = is_sealed_by_force && self.shown.was_impatient;
         if evidence == Evidence::OfEnd && !is_sealed_without_it {
             return Err(Rule::History.broken(format!(
                 "{name} is lost, and a later record has got offset {new}, although the end of the \

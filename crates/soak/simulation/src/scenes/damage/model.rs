@@ -64,6 +64,8 @@ pub(super) struct Model {
     /// What each blow so far has done.
     damages: Vec<FileDamage>,
     harmed_nodes: BTreeSet<NodeId>,
+    /// The nodes whose damage may have taken the end of an open segment, or the proof of it.
+    may_lack_vote: BTreeSet<NodeId>,
     /// Only one node is harmed, and the topic has other replicas.
     has_spared_a_replica: bool,
     doomed: BTreeSet<Mark>,
@@ -95,6 +97,11 @@ impl Model {
         self.first_blow_at.get_or_insert(blow.at);
         self.damages.push(blow.damage);
         self.harmed_nodes.insert(blow.node);
+        if !matches!(blow.damage.files, Files::SealedSegment | Files::BesideSegment)
+            || blow.damage.harm == FileHarm::MisdirectedWrite
+        {
+            self.may_lack_vote.insert(blow.node);
+        }
         self.has_spared_a_replica = self.harmed_nodes.len() == 1 && blow.topic.replicas > 1;
         self.evidence = self.evidence.min(self.evidence_after(blow));
         if self.evidence == Evidence::Nothing && !self.has_spared_a_replica {
@@ -240,7 +247,7 @@ impl Model {
 
     /// Whether too few replicas of an open segment may be left with a vote on its end.
     pub(super) fn may_lack_votes(&self) -> bool {
-        self.harmed_nodes.len() > 1
+        self.may_lack_vote.len() > 1
     }
 
     pub(super) fn doomed(&self) -> u64 {

@@ -48,11 +48,11 @@ struct Seen {
     /// The codes of all looks.
     codes: BTreeSet<String>,
     cuts: Vec<(i32, Cut)>,
-    any_cut: Option<String>,
+    with_cuts: BTreeSet<String>,
     compacted_to: BTreeMap<i32, i64>,
     commands: Vec<String>,
     is_recovered: bool,
-    is_sealed_by_force: bool,
+    sealed_by_force: BTreeSet<String>,
     was_impatient: bool,
 }
 
@@ -118,7 +118,15 @@ impl<'a> Operator<'a> {
             return Err(Rule::Healing.broken(format!("{why}, but health asks for {remedy:?}")));
         }
         tracing::info!(?remedy, "the operator runs what a finding names");
+        // A judgement may see the cut before the command has returned.
+        let sealed_before = self.seen.borrow().sealed_by_force.clone();
+        if let Remedy::UnsafeSeal { topic, partition } = remedy {
+            self.seen.borrow_mut().sealed_by_force.insert(format!("{topic}/{partition}"));
+        }
         let result = remedy.apply(site).await;
+        if result.is_err() {
+            self.seen.borrow_mut().sealed_by_force = sealed_before;
+        }
         let line = format!("{remedy:?}: {result:?}");
         if result.is_err() && self.seen.borrow().commands.last() == Some(&line) {
             return Err(Rule::Healing.broken("the command that a finding names is rejected twice"));
@@ -126,9 +134,6 @@ impl<'a> Operator<'a> {
         if *remedy == Remedy::Recover && result.is_ok() {
             self.seen.borrow_mut().is_recovered = true;
             self.may_lack_topic.set(true);
-        }
-        if matches!(remedy, Remedy::UnsafeSeal { .. }) && result.is_ok() {
-            self.seen.borrow_mut().is_sealed_by_force = true;
         }
         site.run.count(&format!("damage: commands `{}`", remedy.name()), 1);
         self.seen.borrow_mut().commands.push(line);
@@ -141,6 +146,8 @@ impl<'a> Operator<'a> {
         match remedy {
             // A disk without an identity is a new one, and only an operator can say whose place it takes.
             Remedy::ReplaceNode(_) => None,
+            // The lists may have had evidence of a loss, so a node does not drop them by itself.
+            Remedy::RemoveDiskLists(_) => None,
             Remedy::UnsafeSeal { .. } if model.may_lack_votes() => None,
             _ if model.must_heal_itself() => Some("an intact replica is left"),
             Remedy::GiveUp { topic, .. } if *topic != self.striker.site.topic.name => {
@@ -173,11 +180,7 @@ impl<'a> Operator<'a> {
         for node in site.cluster.nodes() {
             if !is_ready(&node).await {
                 let error = node.last_error().unwrap_or_default();
-                if has_quorum {
-                    named.extend(Remedy::for_one_of_several(node.id, &error));
-                } else {
-                    named.extend(Remedy::named_in(&error));
-                }
+                named.extend(Remedy::for_node(node.id, &error, has_quorum));
                 troubles.push(format!("{} does not serve: {error}", node.id));
             }
         }
@@ -217,7 +220,7 @@ impl<'a> Operator<'a> {
             for (index, chain) in topic.partitions() {
                 let cuts = chain.cuts();
                 if !cuts.is_empty() {
-                    seen.any_cut = Some(format!("{}/{index}", topic.name));
+                    seen.with_cuts.insert(format!("{}/{index}", topic.name));
                 }
                 if *topic.name != *site.topic.name {
                     continue;
@@ -257,12 +260,13 @@ impl<'a> Operator<'a> {
         Ok(Shown {
             quarantined,
             cuts: seen.cuts.clone(),
-            any_cut: seen.any_cut.clone(),
+            with_cuts: seen.with_cuts.clone(),
             compacted_to: seen.compacted_to.clone(),
             was_impatient: seen.was_impatient,
             has_finding,
             is_recovered: seen.is_recovered,
-            is_sealed_by_force: seen.is_sealed_by_force,
+            sealed_by_force: seen.sealed_by_force.clone(),
+            topic: site.topic.name.clone(),
             ..Shown::default()
         })
     }

@@ -15,6 +15,8 @@ use crate::{
 /// In the order in which an operator prefers them.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Remedy {
+    /// Both `disks.json` and its copy are damaged.
+    RemoveDiskLists(NodeId),
     GiveUp {
         topic: String,
         partition: PartitionIndex,
@@ -49,9 +51,11 @@ impl Remedy {
         remedies
     }
 
-    /// What the error of a node names, in a cluster whose other nodes serve.
-    pub(super) fn for_one_of_several(node: NodeId, error: &str) -> Vec<Self> {
-        if error.contains("replace this node") {
+    /// What the error of a node names. It can be replaced only while the others have a quorum.
+    pub(super) fn for_node(node: NodeId, error: &str, has_quorum: bool) -> Vec<Self> {
+        if error.contains("move disks.json and disks-copy.json") {
+            vec![Self::RemoveDiskLists(node)]
+        } else if has_quorum && error.contains("replace this node") {
             vec![Self::ReplaceNode(node)]
         } else {
             Self::named_in(error)
@@ -60,6 +64,7 @@ impl Remedy {
 
     pub(super) const fn name(&self) -> &'static str {
         match self {
+            Self::RemoveDiskLists(_) => "mv disks.json",
             Self::GiveUp { .. } => "segment give-up",
             Self::UnsafeSeal { .. } => "segment unsafe-seal",
             Self::Recover => "recover",
@@ -72,6 +77,7 @@ impl Remedy {
         let wanted = match self.clone() {
             Self::GiveUp { topic, partition } => Wanted::GiveUpSegments { topic, partition },
             Self::UnsafeSeal { topic, partition } => Wanted::UnsafeSeal { topic, partition },
+            Self::RemoveDiskLists(node) => return remove_disk_lists(site, node),
             Self::Recover => return recover(site).await,
             Self::ReplaceNode(node) => return replace_node(site, node).await,
             Self::ReplaceBucket => return replace_bucket(site).await,
@@ -79,6 +85,17 @@ impl Remedy {
         Box::pin(site.carry_out(&wanted)).await?;
         Ok(())
     }
+}
+
+fn remove_disk_lists(site: &Site, id: NodeId) -> Result<(), String> {
+    let node = site.cluster.node(id).ok_or("the node is gone")?;
+    let drive = drives::first_of(&node);
+    for (path, _bytes) in drive.files() {
+        if path.ends_with("disks.json") || path.ends_with("disks-copy.json") {
+            drive.remove(&path).map_err(|why| why.to_string())?;
+        }
+    }
+    Ok(())
 }
 
 async fn replace_node(site: &Site, id: NodeId) -> Result<(), String> {
