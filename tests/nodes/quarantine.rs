@@ -12,6 +12,7 @@ use walrus_testing::{
 use walrus_tests::{
     Cluster, NodeSettings,
     batches::{request, store},
+    command,
     files::files_with,
     folder,
     raw::RawClient,
@@ -205,6 +206,49 @@ fn the_quarantine_leaves_a_disk_that_drains_and_goes_with_its_records() -> Resul
     ctl(&cluster, "topic delete-records trimmed --before latest --yes")?;
     until_finding(&cluster, None)?;
     until_erased(cluster.node(1).data_dir(), "secret of")
+}
+
+#[test]
+#[ignore = "has faults: .ci/run runs it"]
+fn compaction_saves_a_transaction_whose_commit_a_recovery_has_left_out() -> Result<()> {
+    let folder = folder()?;
+    let mut cluster = start(folder.path(), 1, "segments: { check-ms: 200 }")?;
+    create(&cluster, "t", 1)?;
+    let address = cluster.node(1).client_address();
+    let mut producer = RawProducer::init(address, "id", "t", false, 600_000)?;
+    ensure!(producer.add()? == 0 && producer.send("aborted", "value")? == 0);
+    ensure!(producer.end(false)? == 0);
+    until("the next transaction", || producer.add().is_ok_and(|error| error == 0))?;
+    for key in ["first", "second"] {
+        ensure!(producer.send(key, "value")? == 0);
+        write(&cluster, "t", &["plain"])?;
+    }
+    let metadata = cluster.node(1).data_dir().join("node_1/raft_meta");
+    let backup = folder.path().join("backup");
+    process::run(Command::new("cp").arg("-a").arg(&metadata).arg(&backup))?.text()?;
+    for topic in ["t", "__transaction_state"] {
+        ctl(&cluster, &format!("rollover {topic} --yes --wait"))?;
+    }
+    ensure!(producer.end(true)? == 0);
+    ensure!(cluster.node_mut(1).terminate()?.success());
+    fs::remove_dir_all(&metadata)?;
+    fs::rename(&backup, &metadata)?;
+    let mut recover = command("walrusd")?;
+    recover.args(["recover", "--confirm=1", "--data-dir"]).arg(cluster.node(1).data_dir());
+    process::run(&mut recover)?.text()?;
+    cluster.node_mut(1).restart()?;
+
+    write(&cluster, "t", &["plain"])?;
+    ctl(&cluster, "rollover t --yes --wait")?;
+    ctl(&cluster, "topic alter t --set cleanup.policy=compact --yes")?;
+    eventually("the compaction", || expect_keys(&cluster, "t", &["plain"]))?;
+    let entries = entries(&cluster)?;
+    let entry = entries.iter().find(|entry| entry["reason"] == "undecided");
+    let id = entry.and_then(|entry| entry["id"].as_str()).context("no such entry")?;
+    create(&cluster, "back", 1)?;
+    ensure!(ctl(&cluster, &format!("quarantine recover {id} --to back --yes"))?["records"] == 0);
+    ctl(&cluster, &format!("quarantine recover {id} --to back --yes --undecided"))?;
+    expect_keys(&cluster, "back", &["first", "second"])
 }
 
 fn first_disk(cluster: &Cluster) -> Result<String> {

@@ -57,7 +57,7 @@ const OF_COMPONENTS: [(&str, &str); 5] = [
 ];
 
 /// Bugs that only damaged, missing or older files show. They are searched with `--damage`.
-pub const OF_DAMAGED_FILES: [(&str, &str); 27] = [
+pub const OF_DAMAGED_FILES: [(&str, &str); 28] = [
     ("ends-not-saved", "a checkpoint does not record how far open segments have reached"),
     ("short-replica-votes", "a replica that has lost records votes on the end of its segment"),
     ("replay-cuts-later-batches", "a start cuts intact batches off a file if its log lacks them"),
@@ -77,6 +77,7 @@ pub const OF_DAMAGED_FILES: [(&str, &str); 27] = [
     ("surplus-deleted", "records beyond the end of a sealed segment are deleted"),
     ("given-up-copy-deleted", "a returning node deletes records that were given up without it"),
     ("gap-forgotten", "the metadata forgets given-up offsets when their segment is compacted"),
+    ("lost-commit-compacted", "compaction deletes a transaction whose commit a cut has taken"),
     ("unknown-topic-deleted", "a topic that the metadata merely lacks is deleted"),
     ("newer-segment-ignored", "a segment that the metadata lacks is not quarantined"),
     ("quarantine-unflushed", "a file is truncated before its copy in the quarantine is flushed"),

@@ -82,6 +82,16 @@ impl Chain {
         cuts.iter().map(|cut| cut.divides).max().unwrap_or(Offset::ZERO)
     }
 
+    /// Whether a cut may have taken the true outcome of a transaction, which has its first record at
+    /// `first` and now has its marker at `marker`. The source of a fork or a link still has it.
+    pub fn may_have_lost_outcome(&self, first: Offset, marker: Offset) -> bool {
+        self.cuts().iter().any(|cut| {
+            let loses_records =
+                matches!(cut.cause, CutCause::LossySeal | CutCause::Gap | CutCause::Restore);
+            loses_records && first < cut.divides && cut.from <= marker
+        })
+    }
+
     fn add_lossy_seals(&self, cuts: &mut Vec<Cut>) {
         let cause = CutCause::LossySeal;
         for (key, loss) in &self.losses {

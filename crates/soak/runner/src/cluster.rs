@@ -2,7 +2,10 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{
+        Arc, Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -46,6 +49,8 @@ pub struct Cluster {
     members: Mutex<BTreeMap<NodeId, Arc<Member>>>,
     /// Health findings from before the run, which are ignored.
     ignored: Mutex<BTreeSet<(String, String)>>,
+    /// See [`Cluster::expect_undecided_records`].
+    has_cut_transactions: AtomicBool,
 }
 
 impl Cluster {
@@ -67,6 +72,7 @@ impl Cluster {
             place: place.map(AsyncMutex::new),
             members: Mutex::new(members.collect()),
             ignored: Mutex::default(),
+            has_cut_transactions: AtomicBool::new(false),
         }
     }
 
@@ -214,13 +220,25 @@ impl Cluster {
         self.ignored.lock().unwrap_or_else(PoisonError::into_inner).insert(key);
     }
 
+    /// From now on any node that compacts may save transactions that a cut has aborted. So a
+    /// quarantine counts only if it has committed records.
+    pub fn expect_undecided_records(&self) {
+        self.has_cut_transactions.store(true, Ordering::Relaxed);
+    }
+
     /// All health findings: code and subject, and the message.
     async fn findings(&self) -> Result<Vec<((String, String), String)>, Error> {
         if let Some(admin) = &self.admin {
             let health = admin.health().await?;
-            let found =
-                health.findings.into_iter().filter(|finding| finding.severity > Severity::Note);
+            let mut found = health.findings;
+            found.retain(|finding| finding.severity > Severity::Note);
+            if self.has_cut_transactions.load(Ordering::Relaxed) {
+                let code = FindingCode::RecordsQuarantined.name();
+                found
+                    .retain(|finding| finding.code != code || finding.severity > Severity::Warning);
+            }
             return Ok(found
+                .into_iter()
                 .map(|finding| ((finding.code, finding.subject), finding.message))
                 .collect());
         }

@@ -12,7 +12,8 @@ use tokio::time::{Instant, sleep};
 use walrus_admin_api::{
     Endpoint,
     bucket::{BucketTask, TaskRequest},
-    health::Verdict,
+    finding::FindingCode,
+    health::{ClusterHealth, Verdict},
 };
 use walrus_admin_client::ClientError;
 use walrus_kafka_client::{Limits, NewTopic, ResponseError};
@@ -23,6 +24,7 @@ use walrus_types::NodeId;
 use crate::{
     first_failure::FirstFailure,
     node::{ADMIN_PORT, CLIENT_PORT, Node, PEER_PORT},
+    operator::quarantine,
     outcome::{Failure, Rule},
     scenario::{ClusterPlan, Topic},
 };
@@ -226,7 +228,10 @@ impl Cluster {
         loop {
             let why = match self.admin().health().await {
                 Ok(health) if health.verdict == Verdict::Ok => return Ok(()),
-                Ok(health) => health.summary,
+                Ok(health) => {
+                    self.discard_undecided(&health).await;
+                    health.summary
+                }
                 Err(why) => why.to_string(),
             };
             if Instant::now() >= until {
@@ -234,6 +239,17 @@ impl Cluster {
                 return Err(Rule::Recovery.broken(format!("{what}: {why}")));
             }
             sleep(2 * POLL_EVERY).await;
+        }
+    }
+
+    /// After a restore or a loss, any later compaction may save the transactions that it has aborted.
+    async fn discard_undecided(&self, health: &ClusterHealth) {
+        let code = FindingCode::RecordsQuarantined.name();
+        if health.findings.iter().any(|finding| finding.code == code) {
+            let discarded = quarantine::discard(self, |entry| entry.reason == "undecided");
+            if let Err(why) = Box::pin(discarded).await {
+                tracing::info!(%why, "undecided records cannot be discarded now");
+            }
         }
     }
 }

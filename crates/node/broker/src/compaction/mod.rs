@@ -13,6 +13,7 @@ mod output;
 mod rate;
 mod run;
 mod slot;
+mod undecided;
 mod worker;
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};

@@ -11,6 +11,7 @@ use walrus_metadata::{
     Chain, Command, Compact, CompactRefusal, CompactStep, ReplicaId, Reply, Sealed, SegmentKey,
 };
 use walrus_raft::ProposeError;
+use walrus_storage::store::QuarantineError;
 use walrus_types::{Offset, SegmentId, TimestampMs};
 
 use super::{
@@ -18,6 +19,7 @@ use super::{
     output::{Output, PIECE_BYTES},
     rate::{bytes_per_second, memory_bytes},
     slot::Slot,
+    undecided::Undecided,
     worker::Worker,
 };
 use crate::{
@@ -42,6 +44,8 @@ pub(super) enum RunError {
     Read(#[from] FetchFailure),
     #[error("the result cannot be stored: {0}")]
     Write(#[from] PeerError),
+    #[error("the records of a transaction that a cut has aborted cannot be saved: {0}")]
+    Quarantine(#[from] QuarantineError),
     #[error(transparent)]
     Records(#[from] CompactionError),
     #[error("the metadata cannot be changed: {0}")]
@@ -164,6 +168,7 @@ impl<'a> Run<'a> {
             } else {
                 aborted_in(self.broker, &self.partition, key.base..end).await?
             };
+            let mut undecided = Undecided::among(&aborted, self.chain, key.of(self.partition.id()));
             marking.begin_segment(
                 aborted.into_iter().map(|transaction| {
                     (transaction.producer, transaction.first, transaction.marker)
@@ -171,11 +176,13 @@ impl<'a> Run<'a> {
             );
             let mut input = Input::open(self.broker, self.partition.id(), &self.plan.inputs[at]);
             while let Some(pieces) = self.read(&mut input).await? {
+                undecided.read(self.broker, &pieces).await?;
                 let read = move || {
                     pieces.iter().try_for_each(|piece| marking.read(piece)).map(|()| marking)
                 };
                 marking = self.worker.compute(read).await?;
             }
+            undecided.save(self.broker).await?;
         }
         self.worker.compute(move || marking.finish()).await
     }

@@ -90,6 +90,7 @@ pub(super) async fn carry_out(act: &mut Act<'_>, case: RestoreCase) -> Result<()
     }
     record(&place, &kept, Times { safe_until_ms, lost_at_ms, planned_at_ms })?;
     in_time(admin::bucket_task(client, &request(false))).await?;
+    run.cluster.expect_undecided_records();
     let took_ms = run.log.now() - planned_at_ms;
     let mut proof = format!("{} offsets came back in {took_ms} ms", count_offsets(&kept));
     drop((processes, place));
@@ -138,6 +139,7 @@ pub(super) async fn from_survivor(act: &mut Act<'_>, chosen: &[Arc<Member>]) -> 
     record(&*place.lock().await, &kept, times)?;
     // The survivor keeps there what the plan has left out.
     run.cluster.ignore_quarantine_of(chosen.id);
+    run.cluster.expect_undecided_records();
     for node in [survivor].into_iter().chain(others) {
         node.spawn()?;
         node.ready().await?;

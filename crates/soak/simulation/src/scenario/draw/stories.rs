@@ -41,9 +41,11 @@ pub(super) enum Story {
     GivenUpTooEarly,
     /// Only its digest shows that a sealed segment of a running leader is damaged.
     WrongDigest,
+    /// A single node with a compacted topic is recovered from older metadata.
+    OlderMetadata,
 }
 
-const STORIES: [Story; 9] = [
+const STORIES: [Story; 10] = [
     Story::ShortFollower,
     Story::RestoredFollower,
     Story::RestoredRecords,
@@ -53,6 +55,7 @@ const STORIES: [Story; 9] = [
     Story::SameDamageTwice,
     Story::GivenUpTooEarly,
     Story::WrongDigest,
+    Story::OlderMetadata,
 ];
 
 impl Story {
@@ -64,7 +67,7 @@ impl Story {
 
     pub(super) fn tell(self, random: &mut Chance, script: &mut Script, plan: &mut DamagePlan) {
         plan.nodes = match self {
-            Self::LostMarker | Self::LostCoordinatorState => 1,
+            Self::LostMarker | Self::LostCoordinatorState | Self::OlderMetadata => 1,
             Self::RestoredRecords | Self::RunningLeader | Self::WrongDigest => {
                 pick(random, &[1, 3])
             }
@@ -90,6 +93,11 @@ impl Story {
         if matches!(self, Self::WrongDigest) {
             // A compaction before the next scrub would give the foreign batch a new digest.
             script.keeping = Keeping::Plain;
+        }
+        if matches!(self, Self::OlderMetadata) {
+            // In one of several partitions a transaction is likely to be open at the cut.
+            script.keeping = Keeping::Compacted;
+            script.partitions = 3;
         }
     }
 
@@ -125,7 +133,10 @@ impl Story {
                 vec![Strike { node: 0, meanwhile: Meanwhile::Watched, ..strike }]
             }
             Self::SameDamageTwice => vec![Strike { node: 2, ..strike.clone() }, strike],
-            Self::LostMarker | Self::LostCoordinatorState | Self::GivenUpTooEarly => vec![strike],
+            Self::LostMarker
+            | Self::LostCoordinatorState
+            | Self::GivenUpTooEarly
+            | Self::OlderMetadata => vec![strike],
         }
     }
 
@@ -137,6 +148,7 @@ impl Story {
             Self::ShortFollower => &[(OpenSegment, Missing), (OpenSegment, Shorter)],
             Self::RestoredFollower => &[(Files::Drive, Older)],
             Self::RestoredRecords => &[(Files::UserData, Older)],
+            Self::OlderMetadata => &[(Files::Metadata, Older)],
             Self::RunningLeader => &[
                 (OpenSegment, FlippedBit),
                 (OpenSegment, FlippedBit),
