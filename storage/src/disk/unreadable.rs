@@ -4,7 +4,7 @@
 //! that fail again count as zeros. No checksum matches these, which makes them ordinary damage: the
 //! batches around them stay readable, and healing overwrites them.
 
-use std::io;
+use std::{io, ops::Range};
 
 use super::{ALIGN_BYTES, DiskFile};
 
@@ -41,6 +41,27 @@ pub(crate) fn read_readable(file: &dyn DiskFile, buffer: &mut [u8], at: u64) -> 
     Ok(done)
 }
 
+/// Writes `bytes` at the start of the `damaged` part of a file. If they end on a page that the disk
+/// cannot read, the rest of that page gets the zeros for which it counts already: a page stays
+/// unreadable until all of it is written.
+pub(crate) fn overwrite_damaged(
+    file: &dyn DiskFile,
+    bytes: &[u8],
+    damaged: Range<u64>,
+) -> io::Result<()> {
+    let end = damaged.start + bytes.len() as u64;
+    let page_end = end.next_multiple_of(ALIGN_BYTES as u64).min(damaged.end);
+    let mut rest_of_page = vec![0; at_most(page_end.saturating_sub(end), ALIGN_BYTES)];
+    match file.read_at(&mut rest_of_page, end) {
+        Ok(_readable) => file.write_at(bytes, damaged.start),
+        Err(error) if is_unreadable(&error) => {
+            rest_of_page.fill(0);
+            file.write_at(&[bytes, &rest_of_page].concat(), damaged.start)
+        }
+        Err(error) => Err(error),
+    }
+}
+
 /// Whether the disk can read the bytes from `from` to `to`, which a scan has found damaged.
 pub(crate) fn check_readable(file: &dyn DiskFile, from: u64, to: u64) -> io::Result<()> {
     const STEP_BYTES: usize = 256 << 10;
@@ -63,8 +84,6 @@ fn at_most(bytes: u64, limit: usize) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use std::ops::Range;
-
     use super::*;
 
     /// A file of ones, in which every read that includes one of the `bad` bytes fails.

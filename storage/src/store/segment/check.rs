@@ -21,7 +21,10 @@ use super::{
     state::IndexFile,
     state_file,
 };
-use crate::disk::{Aligned, DiskFile as _, OpenMode, unreadable::read_readable};
+use crate::disk::{
+    Aligned, DiskFile as _, OpenMode,
+    unreadable::{overwrite_damaged, read_readable},
+};
 
 /// The size of one read, unless a batch is larger.
 const STEP_BYTES: usize = 1 << 20;
@@ -193,7 +196,7 @@ impl Segment {
         let created = disk.open(&log, OpenMode::Create);
         drop(not_deleted);
         let written = created.and_then(|file| {
-            file.write_at(batches, at.position)?;
+            overwrite_damaged(&*file, batches, at.position..limit.position)?;
             file.sync()?;
             disk.sync_dir(&path::partition_dir(dir, self.id.partition))
         });
