@@ -356,7 +356,7 @@ async fn close(
     ended: Ended,
 ) -> Result<Ended> {
     operator.frontend.text_cursors.commit(&operator.frontend).await;
-    if let Err(why) = operator.broker.time.save(0) {
+    if let Err(why) = operator.broker.time.save(0, operator.broker.metadata().features()) {
         warn!(%why, "cannot save the time, which the next start compares with the clock");
     }
     // This comes before the shutdown of Raft, which must not be taken for a failure. A node that

@@ -200,6 +200,8 @@ pub enum Feature {
     DamagedRanges,
     /// Rolls have the reason that a replica is damaged, and a follower can ask for one.
     DamageRolls,
+    /// The file with a node's last known time has a checksum.
+    ClockChecksum,
 }
 
 impl Feature {
@@ -251,9 +253,11 @@ impl Feature {
             | Self::Replacements
             | Self::FurtherSettings
             | Self::KeptFiles => FeatureLevel(4),
-            Self::Quarantine | Self::DiskHistory | Self::DamagedRanges | Self::DamageRolls => {
-                FeatureLevel(5)
-            }
+            Self::Quarantine
+            | Self::DiskHistory
+            | Self::DamagedRanges
+            | Self::DamageRolls
+            | Self::ClockChecksum => FeatureLevel(5),
         }
     }
 }

@@ -15,10 +15,12 @@ use std::{
 use parking_lot::Mutex;
 use walrus_controller::retention::clock::{Change, Pause, RetentionClock, believed};
 use walrus_host::{PerProcess, fs};
+use walrus_metadata::{Feature, Features};
 use walrus_replication::UptimeMs;
-use walrus_types::TimestampMs;
+use walrus_types::{TimestampMs, batch::crc32c};
 
-/// The file in the data directory with the last known time, in milliseconds since 1970.
+/// The file in the data directory with the last known time, in milliseconds since 1970. From
+/// [`Feature::ClockChecksum`] on, a space and the CRC-32C of that number follow.
 const FILE: &str = "clock";
 /// How often that file is written.
 pub const SAVE_EVERY_MS: u64 = 60_000;
@@ -153,7 +155,7 @@ impl Timekeeper {
     fn with(clock: Clock, dir: &Path, expected: &'static Expected) -> Self {
         let file = dir.join(FILE);
         let read = fs::read_to_string(&file).ok();
-        let saved = read.and_then(|text| text.trim().parse().ok()).map(TimestampMs);
+        let saved = read.as_deref().and_then(parse_saved);
         let judged = RetentionClock::start(wall(), clock.uptime(), saved);
         expected.know(&judged, since_boot_ms());
         let state = Mutex::new(State { clock: judged, saved_at: None });
@@ -208,7 +210,7 @@ impl Timekeeper {
     ///
     /// # Errors
     /// The file cannot be written: the next start begins with an older time.
-    pub fn save(&self, every_ms: u64) -> io::Result<()> {
+    pub fn save(&self, every_ms: u64, features: Features) -> io::Result<()> {
         let now = self.clock.uptime();
         let known = {
             let mut state = self.state.lock();
@@ -219,15 +221,44 @@ impl Timekeeper {
             state.clock.known()
         };
         let Some(TimestampMs(known)) = known else { return Ok(()) };
+        let mut line = known.to_string();
+        if features.allows(Feature::ClockChecksum) {
+            line = with_checksum(&line);
+        }
         let aside = self.file.with_extension("new");
-        fs::write(&aside, format!("{known}\n"))?;
+        fs::write(&aside, line + "\n")?;
         fs::rename(&aside, &self.file)
     }
+}
+
+fn with_checksum(number: &str) -> String {
+    format!("{number} {:08x}", crc32c(number.as_bytes()))
+}
+
+/// The time in [`FILE`]; `None` if it is damaged. A wrong time would make the clock look wrong.
+fn parse_saved(text: &str) -> Option<TimestampMs> {
+    let line = text.trim();
+    let number = line.split(' ').next()?;
+    let is_intact = line == number || line == with_checksum(number);
+    number.parse().ok().filter(|_| is_intact).map(TimestampMs)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn no_flipped_bit_makes_another_plausible_time() {
+        let time = TimestampMs(1_797_831_911_000);
+        let intact = with_checksum(&time.0.to_string()) + "\n";
+        assert_eq!(parse_saved(&intact), Some(time));
+        for bit in 0..8 * intact.len() {
+            let mut flipped = intact.clone().into_bytes();
+            flipped[bit / 8] ^= 1 << (bit % 8);
+            let read = parse_saved(&String::from_utf8_lossy(&flipped));
+            assert!(read.is_none_or(|read| read == time), "bit {bit}: {read:?}");
+        }
+    }
 
     #[test]
     fn the_time_outlives_a_restart_whatever_the_file_holds() {
@@ -243,7 +274,9 @@ mod tests {
         assert!((HERE.time(wall()).0 - year_ago.0).abs() < 60_000, "no date is of a wrong clock");
         assert!(first.confirm().is_some());
         assert!((HERE.time(wall()).0 - wall().0).abs() < 60_000);
-        first.save(SAVE_EVERY_MS).unwrap();
+        first.save(SAVE_EVERY_MS, Features::default()).unwrap();
+        let as_older_versions_read = fs::read_to_string(&file).unwrap().trim().parse::<i64>();
+        assert!(as_older_versions_read.is_ok());
         let next = Timekeeper::with(clock, dir.path(), &HERE);
         assert_eq!(next.look(), None, "{:?}", fs::read_to_string(&file));
         for damaged in ["", "x", "-5", "99999999999999999999999"] {

@@ -98,7 +98,7 @@ async fn look(broker: &Arc<Broker>) {
         removals::remove_leftovers(&again);
         gc::spare(&again);
         kept_files::settle(&again);
-        if let Err(why) = again.time.save(clock::SAVE_EVERY_MS) {
+        if let Err(why) = again.time.save(clock::SAVE_EVERY_MS, again.metadata().features()) {
             warn!(%why, "cannot save the clock file; after a restart this node may not detect a wrong clock");
         }
         again.store.stats().deletions.freed_bytes
