@@ -174,6 +174,10 @@ impl Log<'_> {
             let agrees = self.end.map_or(is_counted, |known| known == end);
             return Ok(agrees.then_some((end, next)));
         }
+        // Batches of another partition confirm each other, but may leave no offset for the rest.
+        if self.end.is_some_and(|known| end >= known) {
+            return Ok(None);
+        }
         let whole = read_readable(self.file, &mut head, next)? == HEADER_BYTES;
         let follows = plausible(&head, self.epoch, self.limit - next)
             .is_some_and(|header| whole && header.base_offset == end);

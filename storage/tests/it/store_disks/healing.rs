@@ -53,6 +53,22 @@ fn a_batch_that_does_not_fit_the_end_of_a_sealed_segment_is_damage() {
 }
 
 #[test]
+fn foreign_batches_that_use_up_the_offsets_too_early_are_one_damaged_part() {
+    let dir = tempfile::tempdir().unwrap();
+    let id = id(0, 0, 1);
+    let store = open(dir.path());
+    fill(&store.segment(id), 1);
+    store.segment(id).seal(Offset(3)).unwrap();
+    store.close().unwrap();
+    let foreign = [batch_of(id, 0, 3, 69, 0), batch_of(id, 3, 3, 70, 0)].concat();
+    assert_eq!(foreign.len(), BATCH);
+    fs::write(log_path(dir.path(), id), foreign).unwrap();
+    let parts = check(&open(dir.path()).segment(id)).damaged;
+    let offsets: Vec<_> = parts.iter().map(|part| (part.from.offset.0, part.to.offset.0)).collect();
+    assert_eq!(offsets, [(0, 3)]);
+}
+
+#[test]
 fn every_kind_of_damage_is_found_with_its_offsets_and_healed() {
     type Case = (&'static str, fn(&mut Vec<u8>), &'static [(i64, i64)]);
     let cases: [Case; 7] = [

@@ -30,6 +30,7 @@ use super::{
 use crate::peer::PeerError;
 
 const OTHER_DIGEST: &str = "its copy has another digest";
+const OTHER_SIZE: &str = "its batches do not fit in the place of the damaged ones";
 
 /// The result of a check. The offsets reach from the first damaged one to the end of the last.
 #[derive(Debug, PartialEq, Eq)]
@@ -72,6 +73,13 @@ impl fmt::Display for Source {
             Self::Bucket(_) | Self::Tails => f.write_str("the bucket"),
         }
     }
+}
+
+/// Whether the batches of a source have the size of the part that they are to replace.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Fit {
+    Exact,
+    OtherSize,
 }
 
 /// Gets the size of each piece that was read.
@@ -204,17 +212,7 @@ impl Replicas {
             sources.insert(0, Source::Memory);
         }
         for source in sources {
-            if left.parts == [whole(id, extent)]
-                && let Err(why) = self.prepare_overwrite(id, extent.end, source, digest).await
-            {
-                refusals.push(format!("{source}: {why}"));
-                continue;
-            }
-            let mut copied = Ok(());
-            for part in &left.parts {
-                // Each part may be intact on another replica.
-                copied = copied.and(self.heal(segment, *part, source).await);
-            }
+            let copied = self.heal_from(segment, &left.parts, extent, digest, source).await;
             left = check(segment, extent, digest, pace, read).await?.unwrap_or(left);
             if left.parts.is_empty() {
                 self.note_unhealed(id, left);
@@ -225,6 +223,43 @@ impl Replicas {
         }
         self.note_unhealed(id, left);
         Ok(Scrubbed::Damaged { offsets, why: why_unhealed(&refusals) })
+    }
+
+    /// Overwrites the damaged `parts` with the batches of one source, or else the whole segment.
+    async fn heal_from(
+        &self,
+        segment: &Arc<Segment>,
+        parts: &[DamagedPart],
+        extent: Extent,
+        digest: Option<Digest>,
+        source: Source,
+    ) -> Result<(), PeerError> {
+        let id = segment.id();
+        let whole = whole(id, extent);
+        if parts != [whole] {
+            let mut copied = Ok(());
+            let mut has_misfit = false;
+            for part in parts {
+                // Each part may be intact on another replica.
+                match self.heal(segment, *part, source).await {
+                    Ok(fit) => has_misfit |= fit == Fit::OtherSize,
+                    Err(why) => copied = copied.and(Err(why)),
+                }
+            }
+            if !has_misfit {
+                return copied;
+            }
+            // A lost or misdirected write has left other batches beside the damage, which look intact.
+            // Without a digest, those of the source could be the wrong ones.
+            if digest.is_none() && source != Source::Memory {
+                return Err(PeerError::failed(OTHER_SIZE));
+            }
+        }
+        self.prepare_overwrite(id, extent.end, source, digest).await?;
+        match self.heal(segment, whole, source).await? {
+            Fit::Exact => Ok(()),
+            Fit::OtherSize => Err(PeerError::failed(OTHER_SIZE)),
+        }
     }
 
     /// Whether one of the `sources` has the segment with the digest of the metadata. A segment with
@@ -361,12 +396,17 @@ impl Replicas {
         segment: &Arc<Segment>,
         DamagedPart { mut from, to }: DamagedPart,
         source: Source,
-    ) -> Result<(), PeerError> {
+    ) -> Result<Fit, PeerError> {
         while from != to {
             let batches = self.batches_of(source, segment.id(), from.offset..to.offset).await?;
-            from = on_disk(segment, move |segment| segment.heal(from, to, &batches)).await?;
+            let written = on_disk(segment, move |segment| match segment.heal(from, to, &batches) {
+                Err(ReadError::Damaged { .. }) => Ok(None),
+                written => written.map(Some),
+            });
+            let Some(end) = written.await? else { return Ok(Fit::OtherSize) };
+            from = end;
         }
-        Ok(())
+        Ok(Fit::Exact)
     }
 
     /// The first batches of `offsets`; at least one.
