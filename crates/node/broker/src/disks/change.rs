@@ -123,8 +123,8 @@ impl Disks {
             }
             (DiskChange::Add, None) => {
                 let next = format!("if it was replaced, first: walrusctl disk remove {node} PATH");
-                entry.restore_ids(&self.site.dir, *node).map_err(DiskError::from)?;
-                entry.check(&self.site.dir, *node).map_err(|why| refused(why).hint(next))?;
+                let checked = entry.check_before_start(&self.site.dir, *node);
+                checked.map_err(|why| refused(why).hint(next))?;
                 set(&|entry| entry.failed = None)?;
                 self.wants_restart.fetch_or(!dry_run, Ordering::Relaxed);
                 Ok(format!(

@@ -159,6 +159,19 @@ fn read_either(dir: &Path) -> Result<Option<List>, DataDirError> {
     list
 }
 
+/// Why a start cannot read the list, and how it can continue.
+pub(super) fn with_next_step(why: &DataDirError) -> String {
+    if !matches!(why, DataDirError::Damaged { .. }) {
+        return why.to_string();
+    }
+    format!(
+        "{}\n  next: its copy cannot be used either, so move {LIST} and {COPY} out of the directory, \
+         list all further disks in storage.more-data-dirs, and start the node; or replace this node \
+         if others have its records (\"Replace a lost disk\" in docs/runbooks.md)",
+        first_line(why)
+    )
+}
+
 impl Entry {
     pub(super) const fn new(number: usize, id: Uuid, path: PathBuf) -> Self {
         Self { number, id, path, wal: None, drains: false, failed: None, lost: None }
@@ -188,13 +201,24 @@ impl Entry {
     /// # Errors
     /// What is missing.
     pub fn check(&self, dir: &Path, node: NodeId) -> Result<(), String> {
+        self.check_folders(dir, &self.folders_with_id(dir, node))
+    }
+
+    /// What [`Entry::check`] will say after [`Entry::restore_ids`]. Changes nothing.
+    pub(super) fn check_before_start(&self, dir: &Path, node: NodeId) -> Result<(), String> {
+        let mut folders = self.folders_with_id(dir, node);
+        folders.retain(|folder| !self.can_restore_id(folder, dir));
+        self.check_folders(dir, &folders)
+    }
+
+    fn check_folders(&self, dir: &Path, folders: &[PathBuf]) -> Result<(), String> {
         if self.path == unknown_path(dir, self.id) {
             return Err(format!(
                 "{LIST} was lost, so the path of this disk is unknown; add the path to \
                  storage.more-data-dirs, and restart the node"
             ));
         }
-        for folder in &self.folders_with_id(dir, node) {
+        for folder in folders {
             match id_in(folder).map_err(|why| first_line(&why))? {
                 Some(id) if id == self.id => {}
                 Some(_) => return Err(format!("{} belongs to another disk", folder.display())),
@@ -221,20 +245,25 @@ impl Entry {
         format!("{why}\n  next: mount the device with the write-ahead log\n  {new_log}")
     }
 
-    /// Writes a damaged or missing `disk.json` again, if the marks beside it are those of the node.
-    /// An empty directory for the log gets one too: it is named after the disk, so somebody has
-    /// made it or emptied it.
+    /// Writes a damaged or missing `disk.json` again.
     pub(super) fn restore_ids(&self, dir: &Path, node: NodeId) -> Result<(), DataDirError> {
         for folder in &self.folders_with_id(dir, node) {
-            let is_lost = matches!(id_in(folder), Ok(None) | Err(DataDirError::Damaged { .. }));
-            let is_empty_log = self.wal.as_ref() == Some(folder)
-                && fs::read_dir(folder).is_ok_and(|inside| inside.len() == 0);
-            if is_lost && (is_empty_log || is_of_node(folder, dir)) {
+            if self.can_restore_id(folder, dir) {
                 tracing::warn!(folder = %folder.display(), "{MARK} is damaged or missing, and is written again");
                 self.mark(folder)?;
             }
         }
         Ok(())
+    }
+
+    /// Whether `disk.json` is damaged or missing, and the marks beside it are those of the node. An
+    /// empty directory for the log counts too: it is named after the disk, so somebody has made it
+    /// or emptied it.
+    fn can_restore_id(&self, folder: &Path, dir: &Path) -> bool {
+        let is_lost = matches!(id_in(folder), Ok(None) | Err(DataDirError::Damaged { .. }));
+        let is_empty_log = self.wal.as_deref() == Some(folder)
+            && fs::read_dir(folder).is_ok_and(|inside| inside.len() == 0);
+        is_lost && (is_empty_log || is_of_node(folder, dir))
     }
 
     pub(super) fn mark(&self, folder: &Path) -> Result<(), DataDirError> {

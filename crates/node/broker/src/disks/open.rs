@@ -27,7 +27,7 @@ use walrus_types::StorageId;
 
 use super::{
     DiskError, Disks, Known, Locks, Site,
-    list::{Entry, List, absolute, id_in},
+    list::{Entry, List, absolute, id_in, with_next_step},
 };
 use crate::{
     data_dir::{self, file::make_dir, folder_of},
@@ -61,7 +61,7 @@ impl Disks {
         level: FeatureLevel,
         has_run: bool,
     ) -> Result<Self, DiskError> {
-        let saved = List::read(&dir, storage)?;
+        let saved = List::read(&dir, storage).map_err(|why| DiskError(with_next_step(&why)))?;
         let mut list = saved.clone();
         list.add_forgotten(&dir, storage);
         saved.mend_files(&dir)?;
