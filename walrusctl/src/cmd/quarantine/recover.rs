@@ -115,7 +115,7 @@ pub(super) async fn run(client: &Client, console: &Console, what: &Recover) -> R
 /// Whether the entry is a whole copy of a segment, and the node cannot say what the log has of it.
 fn may_be_in_log(located: &entries::Located) -> bool {
     let entry = &located.entry;
-    ["damaged", "second_copy", "undescribed"].contains(&entry.reason.as_str())
+    ["damaged", "given_up", "second_copy", "undescribed"].contains(&entry.reason.as_str())
         && entry.records.as_ref().is_some_and(|records| records.in_log.is_empty())
 }
 
