@@ -22,8 +22,8 @@ use walrus_admin_api::{ApiError, event::Severity, finding::Finding, topic::liste
 use walrus_broker::{Broker, INTERNAL_TOPICS, node_events, partition::Attempt};
 use walrus_diagnosis::health::reported;
 use walrus_host::spawn_blocking;
-use walrus_metadata::{Feature, GiveUp, SegmentKey, Steer, Work};
-use walrus_types::{TopicPartition, planted};
+use walrus_metadata::{Feature, GiveUp, NodeState, SegmentKey, Steer, Work};
+use walrus_types::{NodeId, TopicPartition, planted};
 
 use crate::{
     Operator,
@@ -65,10 +65,23 @@ pub(crate) async fn run(operator: Arc<Operator>) {
     }
 }
 
-/// The losses of this node, for the health check.
-pub(crate) fn finding(broker: &Broker) -> Option<Finding> {
+/// The losses of this node, for the health check. The controller adds those of removed nodes.
+pub(crate) fn findings(operator: &Operator) -> Vec<Finding> {
+    let broker = &operator.broker;
+    let me = broker.identity.node;
+    let mut nodes = BTreeSet::from([me]);
+    if operator.controller() == Some(me) {
+        for (id, node) in broker.metadata().nodes() {
+            if node.state == NodeState::Removed {
+                nodes.insert(*id);
+            }
+        }
+    }
+    nodes.into_iter().filter_map(|node| finding_of(broker, node)).collect()
+}
+
+fn finding_of(broker: &Broker, node: NodeId) -> Option<Finding> {
     let metadata = broker.metadata();
-    let node = broker.identity.node;
     let actor = node.to_string();
     let now = broker.clock.now();
     let mut losses = Vec::new();

@@ -132,7 +132,7 @@ fn findings(operator: &Operator) -> Vec<Finding> {
     }
     all.extend(crate::disks::findings(broker));
     all.extend(crate::quarantine::findings(broker));
-    all.extend(crate::lost_records::finding(broker));
+    all.extend(crate::lost_records::findings(operator));
     all.extend(crate::unproven::findings(&broker.history));
     all.extend(crate::schemas::usage::findings(operator));
     all.extend(crate::links::status::findings(operator));
