@@ -346,11 +346,16 @@ fn a_node_without_its_identity_and_its_marks_takes_them_from_its_metadata() -> R
     let mut node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
     create(&node, "t", "1")?;
     let mut count = 0;
-    for how in [Damage::Truncated, Damage::Deleted] {
+    let all = ["identity.json", "run.json", "marks", "user_data/marks", "raft_meta/identity"];
+    for (how, files) in [
+        (Damage::Truncated, &all[..4]),
+        (Damage::Deleted, &all[..4]),
+        (Damage::Truncated, &all[..]),
+    ] {
         write(&node, "t", count..count + 1)?;
         count += 1;
         node.terminate()?;
-        for file in ["identity.json", "run.json", "marks", "user_data/marks"] {
+        for file in files {
             damage(&own_dir(&node).join(file), how)?;
         }
         node.restart().with_context(|| format!("{how:?}"))?;

@@ -39,13 +39,20 @@ fn write_marks(config: &Config) -> Result<()> {
     let raft_meta = dir.join("raft_meta");
     let untouched = UntouchedDisk::new(fs::disk(Backend::Blocking));
     let disk: Arc<dyn Disk> = Arc::new(untouched.clone());
-    let identity = MetadataNode::find(&disk, &raft_meta)?.context("there is no metadata log")?;
     let metadata = Stored::salvage(&untouched, &raft_meta)?.metadata;
     ensure!(metadata.features().allows(Feature::DiskHistory), "the feature level has no marks");
     let node = metadata.node(me).context("the metadata lacks this node")?;
-    ensure!(node.storage == identity.storage, "the metadata log is that of another node");
+    let cluster = metadata.cluster().context("the metadata has no cluster")?;
+    match MetadataNode::find(&disk, &raft_meta) {
+        Ok(Some(of_log)) => {
+            ensure!(node.storage == of_log.storage, "the metadata log is that of another node");
+        }
+        Err(why) if !why.is_damage() => return Err(why.into()),
+        // The same fault has hit the identity of the log, which the start then writes again.
+        Ok(None) | Err(_) => {}
+    }
     let mut nodes = metadata.nodes().iter();
     let has_others = nodes.any(|(id, other)| *id != me && other.state != NodeState::Removed);
     let owner = ReplicaId { node: me, storage: node.storage };
-    Ok(Marks::replace_lost(&dir, owner, identity.cluster, node.broker_epoch, has_others)?)
+    Ok(Marks::replace_lost(&dir, owner, cluster, node.broker_epoch, has_others)?)
 }
