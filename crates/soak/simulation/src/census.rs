@@ -9,7 +9,7 @@ use std::{
 };
 
 use walrus_types::{
-    NodeId,
+    Epoch, NodeId,
     batch::{self, BatchHeader},
     limits::INFLATED_BYTES_MAX,
 };
@@ -23,7 +23,7 @@ const MAGIC: u8 = batch::MAGIC.cast_unsigned();
 const SECTOR_BYTES: usize = 512;
 const QUARANTINE: &str = "quarantine";
 
-/// One record or marker. All its copies have the same mark, also after a compaction.
+/// One record or marker. All its copies have the same mark, those of a record also after a compaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Mark {
     pub(crate) offset: i64,
@@ -32,6 +32,8 @@ pub(crate) struct Mark {
     /// The records of coordinators have none.
     pub(crate) has_producer: bool,
     timestamp: i64,
+    /// The markers of one transaction are alike, and may have the same offset in two partitions.
+    epoch_of_marker: Option<Epoch>,
 }
 
 /// Where a batch lies.
@@ -158,6 +160,7 @@ fn marks_of(header: &BatchHeader, bytes: &[u8]) -> Vec<Mark> {
             is_marker: header.is_control(),
             has_producer: header.producer_id.0 >= 0,
             timestamp: record.timestamp.0,
+            epoch_of_marker: header.is_control().then_some(header.epoch),
         });
     }
     marks
