@@ -55,6 +55,10 @@ pub(crate) struct Found {
 }
 
 impl Place {
+    pub(crate) fn has_same_batch(&self, other: &Self) -> bool {
+        self.checksum == other.checksum
+    }
+
     pub(crate) fn is_in_log(&self) -> bool {
         wal_groups::is_log(&self.path)
     }

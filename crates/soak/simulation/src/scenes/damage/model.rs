@@ -76,7 +76,7 @@ pub(super) struct Model {
     only_in_bucket: BTreeSet<Mark>,
     /// The records that only a write-ahead log had when a page of their file became unreadable.
     only_in_log: BTreeSet<Mark>,
-    /// An only replica has lost a batch that compaction had emptied. Its offsets have to be given up.
+    /// No replica is left with a batch that compaction had emptied. Its offsets have to be given up.
     has_lost_empty_batch: bool,
     /// Batches that look intact, but that Walrus cannot be expected to use.
     void: BTreeSet<Place>,
@@ -130,9 +130,7 @@ impl Model {
             let in_files = self.with_copies(&in_files, blow.metadata);
             self.only_in_log.extend(after.difference(&in_files));
         }
-        let is_gone = |found: &Found| blow.after.iter().all(|after| after.place != found.place);
-        self.has_lost_empty_batch |= blow.topic.replicas == 1
-            && blow.before.iter().any(|found| found.marks.is_empty() && is_gone(found));
+        self.has_lost_empty_batch |= takes_empty_batch(blow);
     }
 
     fn evidence_after(&self, blow: &Blow<'_>) -> Evidence {
@@ -278,6 +276,17 @@ fn partitions_of(mark: &Mark, blow: &Blow<'_>) -> Vec<Option<i32>> {
         }
     }
     partitions
+}
+
+/// Whether the last usable copy of a batch without records is gone.
+fn takes_empty_batch(blow: &Blow<'_>) -> bool {
+    let is_left = |before: &Place| {
+        blow.after.iter().any(|Found { place, .. }| {
+            let is_other_replica = blow.topic.replicas > 1 && place.has_same_batch(before);
+            place == before || (is_other_replica && !is_surplus(place, blow.metadata))
+        })
+    };
+    blow.before.iter().any(|found| found.marks.is_empty() && !is_left(&found.place))
 }
 
 /// The copies in the log of a running node that it will release, because it takes them for written.
