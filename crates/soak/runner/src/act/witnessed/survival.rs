@@ -107,7 +107,9 @@ pub(super) async fn damaged_files(
     let data = scene.data_of(node);
     let what = format!("cannot damage a .{extension} file of {} on {node}", scene.topic);
     let find_files = || {
-        let found = files.below(&data, extension)?;
+        let mut found = files.below(&data, extension)?;
+        // A segment without records may have an empty file, which has no bit to flip.
+        found.retain(|path| fs::metadata(path).is_ok_and(|file| file.len() > 0));
         if found.is_empty() {
             return Err(Error::failed(&what, "there is none"));
         }
