@@ -240,7 +240,11 @@ fn parse_saved(text: &str) -> Option<TimestampMs> {
     let line = text.trim();
     let number = line.split(' ').next()?;
     let is_intact = line == number || line == with_checksum(number);
-    number.parse().ok().filter(|_| is_intact).map(TimestampMs)
+    if !is_intact {
+        return None;
+    }
+    let milliseconds = number.parse().ok()?;
+    Some(TimestampMs(milliseconds))
 }
 
 #[cfg(test)]

@@ -95,8 +95,8 @@ impl Store {
     }
 
     /// Stores intact batches of a segment, which need not be on this disk; `None` if there are none.
-    /// Their offsets must rise. The entry is durable, and storing the same batches again makes no
-    /// second one. Blocks on the disk.
+    /// The caller passes them in offset order. The entry is durable, and storing the same batches
+    /// again makes no second one. Blocks on the disk.
     ///
     /// # Errors
     /// [`QuarantineError`]; there is no entry then.

@@ -33,8 +33,8 @@ pub struct QuarantineCursor {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct QuarantinePage {
-    /// Intact batches, back to back. Their offsets rise, with gaps where batches are damaged or
-    /// were left out.
+    /// Intact batches, back to back and in offset order. There are gaps where batches are damaged
+    /// or were left out.
     pub batches: Vec<u8>,
     /// The bytes in which no batch is intact.
     pub damaged_bytes: u64,

@@ -32,8 +32,11 @@ impl Undecided {
     pub(super) fn among(aborted: &[Aborted], chain: &Chain, segment: SegmentId) -> Self {
         let mut transactions = Vec::new();
         if !chain.cuts().is_empty() && !planted::is("lost-commit-compacted") {
-            transactions.extend(aborted);
-            transactions.retain(|one: &Aborted| chain.may_have_lost_outcome(one.first, one.marker));
+            for transaction in aborted {
+                if chain.may_have_lost_outcome(transaction.first, transaction.marker) {
+                    transactions.push(*transaction);
+                }
+            }
         }
         Self { segment, transactions, unsaved: Vec::new() }
     }
@@ -56,7 +59,8 @@ impl Undecided {
         Ok(())
     }
 
-    /// Must succeed at the end of the segment.
+    /// Writes the collected batches to the quarantine. The run calls this at the end of each segment,
+    /// and must not continue if it fails.
     pub(super) async fn save(&mut self, broker: &Broker) -> Result<(), RunError> {
         if self.unsaved.is_empty() {
             return Ok(());
