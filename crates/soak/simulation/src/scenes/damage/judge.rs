@@ -90,10 +90,8 @@ impl Judge<'_> {
         let name = name_of(record);
         let is_quarantined =
             self.shown.quarantined.contains(&(record.offset, crc32c(&record.value)));
-        let partition = format!("{}/{}", self.shown.topic, record.partition);
-        let is_sealed_by_force = self.shown.sealed_by_force.contains(&partition);
         // The plans of both commands say that a restore or a fork would keep these records.
-        let is_warned = self.shown.is_recovered || is_sealed_by_force;
+        let is_warned = self.shown.is_recovered || self.is_sealed_by_force(record);
         let is_given_up = is_warned && self.model.is_only_in_bucket(record);
         // A loss may abort a committed transaction, whose records compaction then removes.
         let may_look_compacted = self.ledger.is_compacted() && record.transaction.is_some();
@@ -110,7 +108,7 @@ impl Judge<'_> {
                  the evidence that the log has it"
             )));
         }
-        // Without a cut, nothing tells that abort from a true one.
+        // Without a cut, the node cannot distinguish that abort from one that the producer requested.
         let has_lost_commit = may_be_aborted && self.model.evidence == Evidence::Nothing;
         if is_quarantined {
             judged.quarantined += 1;
@@ -143,9 +141,20 @@ impl Judge<'_> {
             self.check_reported(record)?;
         }
         let Some(reuser) = reuser else { return Ok(()) };
-        let new = later[reuser].offset;
+        self.check_reused(record, later[reuser].offset, evidence, judged)
+    }
+
+    /// Judges a lost record after which a later one has got the offset `new`, which is not higher.
+    fn check_reused(
+        &self,
+        record: &Written,
+        new: i64,
+        evidence: Evidence,
+        judged: &mut Judged,
+    ) -> Result<(), Failure> {
+        let name = name_of(record);
         // The plan of this command says that new records get the offsets of the absent node's.
-        let is_sealed_without_it = is_sealed_by_force && self.shown.was_impatient;
+        let is_sealed_without_it = self.is_sealed_by_force(record) && self.shown.was_impatient;
         if evidence == Evidence::OfEnd && !is_sealed_without_it {
             return Err(Rule::History.broken(format!(
                 "{name} is lost, and a later record has got offset {new}, although the end of the \
@@ -155,6 +164,11 @@ impl Judge<'_> {
         let from = judged.reused_from.entry(record.partition).or_insert(i64::MAX);
         *from = record.offset.min(*from);
         Ok(())
+    }
+
+    fn is_sealed_by_force(&self, record: &Written) -> bool {
+        let partition = format!("{}/{}", self.shown.topic, record.partition);
+        self.shown.sealed_by_force.contains(&partition)
     }
 
     fn check_reported(&self, record: &Written) -> Result<(), Failure> {
