@@ -83,7 +83,7 @@ fn what_could_not_be_removed_is_told_and_removed_once_it_can_be() -> Result<()> 
     Ok(())
 }
 
-/// Two rolls must end while a reader holds its segment for four seconds.
+/// A roll must end while a reader holds its segment for four seconds.
 mod timing {
     use super::*;
 
@@ -95,11 +95,14 @@ mod timing {
         let mut put =
             |commands: &[&str]| commands.iter().try_for_each(|command| say(&mut client, command));
         put(&["REGISTER t", "PUT t one", "PUT t two"])?;
-        let held = node.admin().send("POST", "/test/hold/t/0/1/4000", &[], "")?;
-        ensure!(held.status == 202, "{held:?}");
         // One sealed segment is kept, and then there are two.
         done(&node, "rollover t --yes --wait")?;
+        // A segment that is pruned before the background writer has come to it frees no file.
+        let data = node.data_dir().join("node_1");
+        until_gc(&node, "the files", |_| !files(&data, ".1.index").is_empty())?;
         put(&["PUT t three"])?;
+        let held = node.admin().send("POST", "/test/hold/t/0/1/4000", &[], "")?;
+        ensure!(held.status == 202, "{held:?}");
         done(&node, "rollover t --yes --wait")?;
 
         let told = until_gc(&node, "a held segment", |gc| {
@@ -113,11 +116,7 @@ mod timing {
         let named = (&holder["purpose"], &holder["whose"]);
         assert_eq!(named, (&"read".into(), &"a test".into()), "{told:#}");
         assert!(held["bytes"].as_u64() > Some(0) && held["since_ms"].is_u64(), "{told:#}");
-        assert_eq!(
-            files(&node.data_dir().join("node_1"), ".1.log"),
-            Vec::<PathBuf>::new(),
-            "it is unlinked at once"
-        );
+        assert_eq!(files(&data, ".1.log"), Vec::<PathBuf>::new(), "it is unlinked at once");
         let shown = done(&node, "gc status")?;
         assert!(shown.contains("t/0 epoch 1") && shown.contains("read by a test"), "{shown}");
 
