@@ -193,6 +193,11 @@ impl Senders {
         }
     }
 
+    /// The followers that [`Senders::probe`] sends to.
+    pub fn probed(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.peers.iter().filter(|peer| peer.accepts_batches()).map(|peer| peer.replica.node)
+    }
+
     /// A follower reported its position. Impossible values are an error of the follower and
     /// ignored.
     pub fn answered(

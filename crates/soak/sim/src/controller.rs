@@ -307,7 +307,10 @@ impl World {
             return;
         }
         match answer {
-            Answer::Extended => self.nodes[at].memory.lease.heartbeat_answered(term, sent),
+            Answer::Extended => {
+                let now = self.clock(at);
+                self.nodes[at].memory.lease.heartbeat_answered(term, sent, now);
+            }
             Answer::Fenced => self.restart_fenced(at),
             Answer::Withheld => {}
         }

@@ -293,13 +293,14 @@ impl World {
         position: &Position,
     ) {
         let now = self.clock(at);
-        let Some(lead) = self.nodes[at].memory.leads.get_mut(&part) else {
+        let memory = &mut self.nodes[at].memory;
+        let Some(lead) = memory.leads.get_mut(&part) else {
             return;
         };
         let mut out = Vec::new();
         lead.senders.answered(from, position, now, &mut out);
         if position.epoch == lead.leader.epoch() {
-            lead.lease.append_answered(from.node, position.sent_at);
+            memory.lease.append_answered(from.node, position.sent_at);
         }
         let advance = lead.leader.acked(position.epoch, from, position.durable);
         self.advance(at, part, advance);

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use walrus_replication::UptimeMs;
 use walrus_types::{NodeId, planted};
 
-use super::LeaseTimes;
+use super::{Delays, LeaseTimes, TTL_MIN_MS};
 
 /// The lease of one broker epoch on all partitions that the node leads.
 ///
-/// Invariants: only a fence shortens the lease; there is none after a fence.
+/// Invariant: there is none after a fence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeLease {
     terms: LeaseTimes,
@@ -17,6 +17,12 @@ pub struct NodeLease {
     sent: Option<UptimeMs>,
     /// The Raft term of the controller that responded last.
     term: u64,
+    /// How old the lease was each time that the same controller extended it.
+    delays: Delays,
+    /// What follows from the delays, as of the last response.
+    ttl_ms: u64,
+    /// The sending time of the newest append that each node has accepted, for any partition.
+    accepted: BTreeMap<NodeId, UptimeMs>,
     fenced: bool,
 }
 
@@ -29,16 +35,49 @@ impl NodeLease {
     pub fn new(terms: LeaseTimes) -> Self {
         let LeaseTimes { ttl_ms, margin_ms, .. } = terms;
         assert!(margin_ms < ttl_ms, "a margin of {margin_ms} ms leaves nothing of {ttl_ms} ms");
-        Self { terms, sent: None, term: 0, fenced: false }
+        let delays = Delays::none();
+        Self {
+            terms,
+            sent: None,
+            term: 0,
+            delays,
+            ttl_ms,
+            accepted: BTreeMap::new(),
+            fenced: false,
+        }
     }
 
     /// The controller of Raft term `term` responded to the heartbeat of time `sent`. Responses of
     /// an earlier controller are ignored.
-    pub fn heartbeat_answered(&mut self, term: u64, sent: UptimeMs) {
-        if term >= self.term {
-            self.term = term;
-            self.sent = self.sent.max(Some(sent));
+    pub fn heartbeat_answered(&mut self, term: u64, sent: UptimeMs, now: UptimeMs) {
+        if term < self.term {
+            return;
         }
+        // The time of an election is no delay.
+        let before = self.sent.filter(|_| term == self.term).unwrap_or(sent);
+        self.delays.note(now.since(before), now);
+        self.ttl_ms = self.terms.ttl_after(&self.delays, now);
+        self.term = term;
+        self.sent = self.sent.max(Some(sent));
+    }
+
+    /// `node` accepted an append, perhaps an empty one, that was sent at `sent`: it had not fenced
+    /// this broker epoch then.
+    pub fn append_answered(&mut self, node: NodeId, sent: UptimeMs) {
+        let newest = self.accepted.entry(node).or_insert(sent);
+        *newest = sent.max(*newest);
+    }
+
+    /// The sending time of the newest append that `node` has accepted.
+    #[must_use]
+    pub fn accepted_by(&self, node: NodeId) -> Option<UptimeMs> {
+        self.accepted.get(&node).copied()
+    }
+
+    /// The present duration of the lease.
+    #[must_use]
+    pub const fn ttl_ms(&self) -> u64 {
+        self.ttl_ms
     }
 
     /// This broker epoch is fenced, as a follower, the metadata or the controller says. It never
@@ -57,12 +96,23 @@ impl NodeLease {
         if self.fenced {
             return None;
         }
-        self.sent.max(partition.quorum_sent(now))
+        let by_replicas = if partition.w == 1 { Some(now) } else { self.quorum_sent(partition) };
+        self.sent.max(by_replicas)
+    }
+
+    /// The latest time at which `w` replicas, including the leader, had certainly not fenced it. A
+    /// seal needs `n - w + 1` fenced replicas, so none had finished then. `w` must be above 1.
+    fn quorum_sent(&self, partition: &PartitionLease) -> Option<UptimeMs> {
+        let times = || partition.others.iter().filter_map(|node| self.accepted_by(*node));
+        let has_quorum = |sent: &UptimeMs| {
+            let followers = times().filter(|other| other >= sent).count();
+            followers + 1 >= partition.w
+        };
+        times().filter(has_quorum).max()
     }
 
     fn lasts_from(&self, sent: UptimeMs) -> UptimeMs {
-        let LeaseTimes { ttl_ms, margin_ms, .. } = self.terms;
-        UptimeMs(sent.0.saturating_add(ttl_ms - margin_ms))
+        UptimeMs(sent.0.saturating_add(self.ttl_ms - self.terms.margin_ms))
     }
 
     /// Before this time, heartbeats alone let the leaders of all partitions accept appends.
@@ -101,7 +151,8 @@ impl NodeLease {
     /// here.
     #[must_use]
     pub fn led_after(&self, partition: &PartitionLease, asked: UptimeMs) -> bool {
-        let sent = if partition.w == 1 { Some(UptimeMs(u64::MAX)) } else { partition.w_sent() };
+        let sent =
+            if partition.w == 1 { Some(UptimeMs(u64::MAX)) } else { self.quorum_sent(partition) };
         !self.fenced && partition.proposed.is_none() && sent > Some(asked)
     }
 
@@ -121,22 +172,24 @@ impl NodeLease {
     }
 
     /// Whether heartbeats alone give the lease on `partition`. Neither a fence for silence nor a
-    /// hand-over has then given it to another node.
+    /// hand-over has then given it to another node, whatever the controller has measured or was set
+    /// to.
     #[must_use]
     pub fn holds_by_heartbeats(&self, partition: &PartitionLease, now: UptimeMs) -> bool {
-        !partition.hands_over && now < self.all_append_until()
+        let certain_ms = TTL_MIN_MS - TTL_MIN_MS / 10;
+        let is_recent = self.sent.is_some_and(|sent| now.since(sent) < certain_ms);
+        is_recent && !self.fenced && !partition.hands_over
     }
 }
 
-/// The lease of one open segment, extended by acknowledgements of appends and limited by its own
-/// roll.
+/// The lease of one open segment: whose acknowledgements extend it, and whether its own roll limits
+/// it.
 ///
 /// Invariant: `others` are the followers, and `1 <= w <= others + 1`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PartitionLease {
     w: usize,
-    /// The sending time of the newest append that each follower has acknowledged.
-    others: BTreeMap<NodeId, Option<UptimeMs>>,
+    others: Vec<NodeId>,
     /// When the roll of this segment was first proposed.
     proposed: Option<UptimeMs>,
     /// Whether a proposal of that roll has named another leader.
@@ -150,7 +203,7 @@ impl PartitionLease {
     /// When the write quorum is larger than the number of replicas.
     #[must_use]
     pub fn open(w: usize, others: impl IntoIterator<Item = NodeId>) -> Self {
-        let others: BTreeMap<_, _> = others.into_iter().map(|node| (node, None)).collect();
+        let others: Vec<NodeId> = others.into_iter().collect();
         let n = others.len() + 1;
         assert!((1..=n).contains(&w), "w={w} with {n} replicas");
         Self { w, others, proposed: None, hands_over: false }
@@ -171,27 +224,6 @@ impl PartitionLease {
     pub const fn hand_over(&mut self) {
         self.hands_over = true;
     }
-
-    /// `node` accepted an append, perhaps an empty one, that was sent at `sent`: it had not fenced
-    /// this leader then. The value comes from the network; an unknown node is ignored.
-    pub fn append_answered(&mut self, node: NodeId, sent: UptimeMs) {
-        if let Some(newest) = self.others.get_mut(&node) {
-            *newest = (*newest).max(Some(sent));
-        }
-    }
-
-    /// The latest time at which `w` replicas, including the leader, had certainly not fenced it. A
-    /// seal needs `n - w + 1` fenced replicas, so none had finished then.
-    fn quorum_sent(&self, now: UptimeMs) -> Option<UptimeMs> {
-        if self.w == 1 { Some(now) } else { self.w_sent() }
-    }
-
-    /// The same from the followers alone. There are some if `w` is above 1.
-    fn w_sent(&self) -> Option<UptimeMs> {
-        let mut sent: Vec<UptimeMs> = self.others.values().copied().flatten().collect();
-        sent.sort_unstable_by(|a, b| b.cmp(a));
-        sent.get(self.w - 2).copied()
-    }
 }
 
 #[cfg(test)]
@@ -202,22 +234,21 @@ mod tests {
     /// the leader may serve at the end of it. `beat 50` is: the heartbeat sent at 50 was answered.
     #[track_caller]
     fn check(n: i32, w: usize, script: &str, expected: Option<u64>) {
-        let mut node =
-            NodeLease::new(LeaseTimes { ttl_ms: 1000, margin_ms: 100, flush_max_ms: 2000 });
+        let mut node = NodeLease::new(LeaseTimes::default());
         let mut partition = PartitionLease::open(w, (2..=n).map(NodeId));
         let now = UptimeMs(5000);
         for event in script.split(", ").filter(|event| !event.is_empty()) {
             let words: Vec<&str> = event.split(' ').collect();
             let time = |text: &str| UptimeMs(text.parse().unwrap());
             match words[..] {
-                ["beat", sent] => node.heartbeat_answered(3, time(sent)),
+                ["beat", sent] => node.heartbeat_answered(3, time(sent), time(sent)),
                 ["beat", sent, "of", term] => {
-                    node.heartbeat_answered(term.parse().unwrap(), time(sent));
+                    node.heartbeat_answered(term.parse().unwrap(), time(sent), time(sent));
                 }
                 ["fence"] => node.mark_fenced(),
                 ["proposed", at] => partition.proposed(time(at)),
                 [from, sent] => {
-                    partition.append_answered(NodeId(from.parse().unwrap()), time(sent));
+                    node.append_answered(NodeId(from.parse().unwrap()), time(sent));
                 }
                 _ => panic!("{event}?"),
             }
@@ -236,6 +267,33 @@ mod tests {
         check(3, 2, "beat 4000", Some(4900)); // a margin before 5000
         check(3, 2, "beat 4000, beat 4100", Some(5000));
         check(3, 2, "beat 4100, beat 4000", Some(5000)); // answers may overtake each other
+    }
+
+    #[test]
+    fn late_answers_stretch_the_lease_but_not_the_time_in_which_nothing_is_confirmed() {
+        let mut node = NodeLease::new(LeaseTimes { ttl_max_ms: 10_000, ..LeaseTimes::default() });
+        let partition = PartitionLease::open(2, [NodeId(2), NodeId(3)]);
+        node.heartbeat_answered(1, UptimeMs(1_000), UptimeMs(1_000));
+        node.heartbeat_answered(1, UptimeMs(1_100), UptimeMs(3_000));
+        assert_eq!(node.all_append_until(), UptimeMs(1_100 + 4_000 - 100));
+        assert!(!node.holds_by_heartbeats(&partition, UptimeMs(3_000)));
+        for sent in (3_000..14_000).step_by(100) {
+            node.heartbeat_answered(1, UptimeMs(sent), UptimeMs(sent));
+        }
+        assert_eq!(node.ttl_ms(), 1_000, "the lease returns with the delays");
+        node.heartbeat_answered(2, UptimeMs(16_000), UptimeMs(16_000));
+        assert_eq!(node.ttl_ms(), 1_000, "an election is no delay");
+    }
+
+    #[test]
+    fn a_lease_that_is_set_long_relies_on_no_controller_to_have_the_same_setting() {
+        let long = LeaseTimes { ttl_ms: 4_000, ttl_max_ms: 4_000, ..LeaseTimes::default() };
+        let mut node = NodeLease::new(long);
+        let partition = PartitionLease::open(2, [NodeId(2), NodeId(3)]);
+        node.heartbeat_answered(1, UptimeMs(0), UptimeMs(0));
+        assert!(node.holds_by_heartbeats(&partition, UptimeMs(899)));
+        assert!(!node.holds_by_heartbeats(&partition, UptimeMs(900)));
+        assert!(node.may_read(&partition, UptimeMs(900)));
     }
 
     #[test]
@@ -275,7 +333,7 @@ mod tests {
         let mut node = NodeLease::new(LeaseTimes::default());
         let mut partition = PartitionLease::open(2, [NodeId(2), NodeId(3)]);
         partition.proposed(UptimeMs(100));
-        node.heartbeat_answered(1, UptimeMs(3000));
+        node.heartbeat_answered(1, UptimeMs(3000), UptimeMs(3000));
         let now = UptimeMs(3100);
         assert!(node.may_append(&partition, now) && !node.may_read(&partition, now));
         assert!(!node.may_append(&partition, UptimeMs(3900)));
@@ -302,10 +360,10 @@ mod tests {
         for case @ (n, w, answered, proposed, fenced, confirmed) in cases {
             let mut node = NodeLease::new(LeaseTimes::default());
             // A controller's word does not count: it may be a lease old.
-            node.heartbeat_answered(1, UptimeMs(500));
+            node.heartbeat_answered(1, UptimeMs(500), UptimeMs(500));
             let mut partition = PartitionLease::open(*w, (2..=*n).map(NodeId));
             for (member, sent) in *answered {
-                partition.append_answered(NodeId(*member), UptimeMs(*sent));
+                node.append_answered(NodeId(*member), UptimeMs(*sent));
             }
             if *proposed {
                 partition.proposed(UptimeMs(99));
@@ -338,8 +396,8 @@ mod tests {
                 let (what, sent) = event.split_once(' ').unwrap_or((event, "95"));
                 let sent = UptimeMs(sent.parse().unwrap());
                 match what {
-                    "beat" => node.heartbeat_answered(1, sent),
-                    "follower" => partition.append_answered(NodeId(2), sent),
+                    "beat" => node.heartbeat_answered(1, sent, sent),
+                    "follower" => node.append_answered(NodeId(2), sent),
                     "roll" => partition.proposed(sent),
                     "hand-over" => partition.hand_over(),
                     "fence" => node.mark_fenced(),
@@ -362,6 +420,11 @@ mod tests {
     #[test]
     #[should_panic(expected = "leaves nothing")]
     fn a_lease_that_is_all_margin_is_refused() {
-        let _lease = NodeLease::new(LeaseTimes { ttl_ms: 100, margin_ms: 100, flush_max_ms: 1 });
+        let _lease = NodeLease::new(LeaseTimes {
+            ttl_ms: 100,
+            ttl_max_ms: 100,
+            margin_ms: 100,
+            flush_max_ms: 1,
+        });
     }
 }

@@ -11,7 +11,7 @@ use walrus_replication::UptimeMs;
 use walrus_types::{BrokerEpoch, NodeId, TimestampMs};
 
 use super::{
-    FENCE_AGAIN_MS, FORGIVEN_AFTER_MS, LEASE_WAIT_MAX_MS, LEASE_WAIT_MS, LeaseTimes,
+    Delays, FENCE_AGAIN_MS, FORGIVEN_AFTER_MS, LEASE_WAIT_MAX_MS, LEASE_WAIT_MS, LeaseTimes,
     disks::{Flushes, Stuck},
     reach::{Dial, Reach, Witness},
 };
@@ -93,6 +93,12 @@ struct Seen {
     state: State,
     /// The time of the last heartbeat, or when this controller started.
     last_heartbeat: UptimeMs,
+    /// The time of the heartbeat before that.
+    previous_heartbeat: UptimeMs,
+    /// The times between its heartbeats, also in earlier broker epochs.
+    delays: Delays,
+    /// When it first said that it is shutting down.
+    leaving_since: Option<UptimeMs>,
     beat: Heartbeat,
     flushes: Flushes,
     /// Number of recent fences, and the time of the last one.
@@ -112,8 +118,18 @@ impl Seen {
             wall_clock: None,
             dials: None,
         };
-        let flushes = Flushes::none();
-        Self { broker_epoch, state, last_heartbeat: now, beat, flushes, fences: 0, fenced_at: None }
+        Self {
+            broker_epoch,
+            state,
+            last_heartbeat: now,
+            previous_heartbeat: now,
+            delays: Delays::none(),
+            leaving_since: None,
+            beat,
+            flushes: Flushes::none(),
+            fences: 0,
+            fenced_at: None,
+        }
     }
 
     /// Counts a fence.
@@ -146,6 +162,8 @@ pub struct Watch {
     /// sent a heartbeat.
     predecessor: Option<(NodeId, u64)>,
     ticked: UptimeMs,
+    /// The times between the ticks: this process or a majority of the voters was late.
+    own_delays: Delays,
     nodes: BTreeMap<NodeId, Seen>,
 }
 
@@ -155,7 +173,14 @@ impl Watch {
     /// controller.
     #[must_use]
     pub const fn take_over(terms: LeaseTimes, now: UptimeMs) -> Self {
-        Self { terms, listening_since: now, predecessor: None, ticked: now, nodes: BTreeMap::new() }
+        Self {
+            terms,
+            listening_since: now,
+            predecessor: None,
+            ticked: now,
+            own_delays: Delays::none(),
+            nodes: BTreeMap::new(),
+        }
     }
 
     /// The previous controller was on `node`. A majority of voters received nothing from it for
@@ -178,7 +203,8 @@ impl Watch {
             if seen.state != State::Fenced {
                 seen.count_fence(now);
             }
-            *seen = Seen { fences: seen.fences, fenced_at: seen.fenced_at, ..fresh };
+            let delays = seen.delays.clone();
+            *seen = Seen { delays, fences: seen.fences, fenced_at: seen.fenced_at, ..fresh };
         }
     }
 
@@ -212,7 +238,15 @@ impl Watch {
         if beat.broker_epoch > seen.broker_epoch {
             return Answer::Withheld;
         }
+        // The first heartbeat follows a start or an election, which is no delay.
+        if seen.beat.applied > 0 {
+            seen.delays.note(now.since(seen.last_heartbeat), now);
+        }
+        seen.previous_heartbeat = seen.last_heartbeat;
         seen.last_heartbeat = now;
+        if beat.is_leaving {
+            seen.leaving_since.get_or_insert(now);
+        }
         seen.flushes.seen(beat.flush_age_ms, now);
         seen.beat = beat;
         self.predecessor.take_if(|(before, _)| *before == node);
@@ -240,9 +274,26 @@ impl Watch {
         Some(Fence { node, broker_epoch, why })
     }
 
+    /// For how long a node may be silent.
+    fn ttl_ms(&self, seen: &Seen, now: UptimeMs) -> u64 {
+        self.terms.ttl_after(&seen.delays, now).max(self.terms.ttl_after(&self.own_delays, now))
+    }
+
     fn is_well(&self, seen: &Seen, now: UptimeMs) -> bool {
         let silent_ms = now.since(seen.last_heartbeat.max(self.listening_since));
-        seen.state == State::Serving && silent_ms <= self.terms.ttl_ms
+        seen.state == State::Serving && silent_ms <= self.ttl_ms(seen, now)
+    }
+
+    /// Whether every other running node has heard that `node` is shutting down. A node has done so
+    /// when it has sent a heartbeat after one whose response said that.
+    #[must_use]
+    pub fn is_known_to_leave(&self, node: NodeId, now: UptimeMs) -> bool {
+        let Some(since) = self.nodes.get(&node).and_then(|seen| seen.leaving_since) else {
+            return false;
+        };
+        let mut others =
+            self.nodes.iter().filter(|(id, seen)| **id != node && self.is_well(seen, now));
+        others.all(|(_, seen)| seen.previous_heartbeat > since)
     }
 
     /// Nodes that should lead nothing, because their disks are slower than those of others: at
@@ -290,7 +341,7 @@ impl Watch {
         self.condemn_for(stuck.node, FenceReason::StuckFlush { ms: stuck.ms }, now)
     }
 
-    /// Fences a node whose heartbeats arrive.
+    /// Fences a node for this reason.
     pub fn condemn_for(&mut self, node: NodeId, why: FenceReason, now: UptimeMs) -> Option<Fence> {
         let seen = self.nodes.get_mut(&node)?;
         seen.state = State::Condemned { why, at: now };
@@ -318,14 +369,15 @@ impl Watch {
     /// If this process itself was suspended, other nodes only seem silent: their heartbeats wait in
     /// its sockets. Then silence counts from now.
     pub fn tick(&mut self, now: UptimeMs) -> Vec<Fence> {
-        let LeaseTimes { ttl_ms, margin_ms, .. } = self.terms;
-        if now.since(self.ticked) > ttl_ms / 2 {
+        let gap_ms = now.since(self.ticked);
+        if gap_ms > self.terms.ttl_after(&self.own_delays, now) / 2 {
             self.listening_since = now;
             self.predecessor = None;
         }
+        self.own_delays.note(gap_ms, now);
         self.ticked = self.ticked.max(now);
         let mut fences = Vec::new();
-        for (node, seen) in &mut self.nodes {
+        for (node, seen) in &self.nodes {
             let before_ms = self.predecessor.filter(|(before, _)| before == node);
             let silent_ms = now.since(seen.last_heartbeat.max(self.listening_since))
                 + before_ms.map_or(0, |(_, silent_ms)| silent_ms);
@@ -333,13 +385,15 @@ impl Watch {
                 State::Fenced => continue,
                 State::Condemned { at, .. } if now.since(at) < FENCE_AGAIN_MS => continue,
                 State::Condemned { why, .. } => why,
-                State::Serving if silent_ms > ttl_ms + margin_ms => {
+                State::Serving if silent_ms > self.ttl_ms(seen, now) + self.terms.margin_ms => {
                     FenceReason::Silent { ms: silent_ms }
                 }
                 State::Serving => continue,
             };
-            seen.state = State::Condemned { why, at: now };
             fences.push(Fence { node: *node, broker_epoch: seen.broker_epoch, why });
+        }
+        for fence in &fences {
+            self.condemn_for(fence.node, fence.why, now);
         }
         fences
     }
@@ -349,9 +403,7 @@ impl Watch {
     #[must_use]
     pub fn silent_ms(&self, node: NodeId, now: UptimeMs) -> Option<u64> {
         let seen = self.nodes.get(&node)?;
-        let ms = now.since(seen.last_heartbeat);
-        let counted_ms = now.since(seen.last_heartbeat.max(self.listening_since));
-        (seen.state != State::Serving || counted_ms > self.terms.ttl_ms).then_some(ms)
+        (!self.is_well(seen, now)).then_some(now.since(seen.last_heartbeat))
     }
 
     /// For placement: whether a node has waited long enough since it was last fenced (L1).

@@ -2,7 +2,8 @@
 
 use super::*;
 
-const TERMS: LeaseTimes = LeaseTimes { ttl_ms: 1000, margin_ms: 100, flush_max_ms: 2000 };
+const TERMS: LeaseTimes =
+    LeaseTimes { ttl_ms: 1000, ttl_max_ms: 1000, margin_ms: 100, flush_max_ms: 2000 };
 
 fn play(watch: &mut Watch, now: &mut UptimeMs, event: &str) -> String {
     let words: Vec<&str> = event.split(' ').collect();
@@ -299,4 +300,54 @@ fn a_node_that_is_fenced_again_and_again_waits_for_leases_longer_each_time() {
     assert!(watch.may_take_leases(node, now), "it is forgiven");
     watch.fenced(node, BrokerEpoch(99), now);
     assert!(!watch.may_take_leases(node, UptimeMs(now.0 + 999_999)), "a fenced life gets none");
+}
+
+/// A watch whose leases may stretch, after heartbeats of node 1 at these times.
+fn stretching(beats: impl IntoIterator<Item = u64>) -> (Watch, UptimeMs) {
+    let mut now = UptimeMs(0);
+    let mut watch = Watch::take_over(LeaseTimes { ttl_max_ms: 10_000, ..TERMS }, now);
+    let broker_epoch = BrokerEpoch(7);
+    watch.registered(NodeId(1), broker_epoch, now);
+    for at in beats {
+        assert_eq!(play(&mut watch, &mut now, &format!("at {at}")), "");
+        let beat = Heartbeat { broker_epoch, applied: 9, ..Heartbeat::default() };
+        watch.heartbeat(NodeId(1), beat, now);
+    }
+    (watch, now)
+}
+
+#[test]
+fn a_node_whose_heartbeats_are_late_gets_more_time_until_they_are_punctual_again() {
+    let late = [100, 1_000, 2_500];
+    let (mut watch, mut now) = stretching(late);
+    assert_eq!(play(&mut watch, &mut now, "at 5600"), "");
+    assert_eq!(play(&mut watch, &mut now, "at 5601"), "fence n1.7: no heartbeat for 3101 ms");
+
+    let (mut watch, mut now) = stretching(late.into_iter().chain((2_600..=13_000).step_by(100)));
+    assert_eq!(play(&mut watch, &mut now, "at 14101"), "fence n1.7: no heartbeat for 1101 ms");
+}
+
+#[test]
+fn a_controller_that_is_always_late_itself_still_fences_a_silent_node() {
+    let (mut watch, mut now) = stretching([100]);
+    let mut said = Vec::new();
+    for at in [1_100, 2_100, 3_100, 4_100] {
+        said.push(play(&mut watch, &mut now, &format!("paused until {at}")));
+    }
+    assert_eq!(said, ["", "", "", "fence n1.7: no heartbeat for 3000 ms"]);
+}
+
+#[test]
+fn a_stop_is_known_when_every_other_node_has_followed_up_a_response_that_names_it() {
+    let mut watch = Watch::take_over(TERMS, UptimeMs(0));
+    let broker_epoch = BrokerEpoch(7);
+    for node in 1..=3 {
+        watch.registered(NodeId(node), broker_epoch, UptimeMs(0));
+    }
+    for (at, node) in [(10, 1), (20, 2), (120, 2), (400, 3), (500, 3)] {
+        assert!(!watch.is_known_to_leave(NodeId(1), UptimeMs(at)), "at {at}");
+        let beat = Heartbeat { broker_epoch, is_leaving: node == 1, ..Heartbeat::default() };
+        watch.heartbeat(NodeId(node), beat, UptimeMs(at));
+    }
+    assert!(watch.is_known_to_leave(NodeId(1), UptimeMs(500)));
 }
