@@ -196,15 +196,9 @@ impl Gate {
 /// The vote of the candidate or leader that has sent a request of Raft itself.
 fn vote_of(request: &Request) -> Option<Vote> {
     match request {
-        Request::Append(append) => Some(append.vote),
         Request::Vote(asked) | Request::PreVote(asked) => Some(asked.vote),
-        Request::Snapshot(whole) => Some(whole.vote),
-        Request::SnapshotPiece(piece) => Some(piece.part.vote),
         Request::Transfer(transfer) => Some(*transfer.from_leader()),
-        Request::Propose(_)
-        | Request::AddLearner(..)
-        | Request::QuorumStatus
-        | Request::ReadIndex => None,
+        other => other.vote_of_leader(),
     }
 }
 

@@ -106,16 +106,7 @@ impl Quorum {
     /// Time since a majority of the voters last acknowledged this leader, or `None` on other nodes.
     /// A leader that is cut off does not know that another node may have been elected.
     pub fn quorum_ack_age(&self) -> Option<Duration> {
-        let metrics = self.raft.metrics().borrow_watched().clone();
-        let mut voters = metrics.membership_config.membership().voter_ids();
-        let me = Some(metrics.id);
-        if metrics.current_leader != me {
-            return None;
-        }
-        if voters.next() == me && voters.next().is_none() {
-            return Some(Duration::ZERO);
-        }
-        metrics.last_quorum_acked.map(|acked| acked.elapsed())
+        self.proposer.elections.proven_quorum_age()
     }
 
     /// Waits until this leader has applied an entry of its own `term`. The first one is its own,
@@ -132,14 +123,15 @@ impl Quorum {
         waited.map(drop).map_err(|why| ProposeError::Stopped(why.to_string().into()))
     }
 
+    /// The process of the leader has ended, so this voter stops giving it more time for its delays.
+    pub fn leader_is_gone(&self) {
+        self.proposer.elections.leader_gone();
+    }
+
     /// Starts an election at once instead of after a timeout. Voters refuse while the current
     /// leader may be alive.
-    ///
-    /// # Errors
-    /// [`MembershipError::Unknown`] when Raft has stopped.
-    pub async fn elect(&self) -> Result<(), MembershipError> {
-        let asked = self.raft.trigger().elect(true).await;
-        asked.map_err(|fatal| MembershipError::Unknown(fatal.to_string()))
+    pub fn elect(&self) {
+        self.proposer.elections.hurry();
     }
 
     /// Adds a learner through the current leader. A learner gets the new address, and a voter stays
@@ -184,8 +176,9 @@ impl Quorum {
         member: RaftId,
         peer: RaftPeer,
     ) -> Result<u64, NotProposed> {
-        // With a second member, heartbeats and elections need their timers.
-        self.raft.runtime_config().tick(true);
+        if self.proposer.has_lost_quorum() {
+            return Err(NotProposed::NotLeader);
+        }
         let known = self.members().into_iter().find(|known| known.id == member);
         if known.is_some_and(|known| !known.votes && !known.is_changing && known.peer != peer) {
             // openraft keeps its connection to the old address for as long as it has the member.
@@ -302,6 +295,9 @@ impl Quorum {
     async fn change(&self, change: ChangeMembers<RaftId, RaftPeer>) -> Result<(), MembershipError> {
         let until = self.proposer.deadline();
         loop {
+            if self.proposer.has_lost_quorum() {
+                return Err(MembershipError::NotLeader);
+            }
             let Err(error) = self.raft.change_membership(change.clone(), true).await else {
                 return Ok(());
             };

@@ -46,6 +46,24 @@ pub(crate) enum Request {
     ReadIndex,
 }
 
+impl Request {
+    /// The vote of the leader, in a request with which it replicates its log.
+    pub(crate) const fn vote_of_leader(&self) -> Option<Vote> {
+        match self {
+            Self::Append(append) => Some(append.vote),
+            Self::Snapshot(whole) => Some(whole.vote),
+            Self::SnapshotPiece(piece) => Some(piece.part.vote),
+            Self::Vote(_)
+            | Self::PreVote(_)
+            | Self::Transfer(_)
+            | Self::Propose(_)
+            | Self::AddLearner(..)
+            | Self::QuorumStatus
+            | Self::ReadIndex => None,
+        }
+    }
+}
+
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct SnapshotPiece {
     /// The position of `part.state` in the whole state.

@@ -12,7 +12,9 @@ use openraft::{
     },
 };
 use tokio::sync::watch;
+use walrus_controller::liveness::DELAY_MAX_MS;
 use walrus_metadata::{Feature, Metadata};
+use walrus_types::planted;
 
 use crate::{
     gate::Gate,
@@ -22,9 +24,9 @@ use crate::{
     types::{RaftId, RaftPeer, Snapshot, TypeConfig, Vote},
 };
 
-/// Timeout for a member to write entries to disk and acknowledge them. After it the leader sends
-/// them again, so it also limits how long a member stays behind after a network failure.
-const ENTRIES_MAX: Duration = Duration::from_millis(500);
+/// Timeout of entries, heartbeats and votes. A connection loses no single request, and one that ends
+/// fails its requests at once. So a shorter timeout would only drop late answers.
+const ANSWER_MAX: Duration = Duration::from_millis(DELAY_MAX_MS);
 /// Each byte of a request adds this to its timeout: a link of 1 Mbit/s is enough.
 const EACH_BYTE: Duration = Duration::from_micros(8);
 /// The bytes of the entries in one request, unless a single one has more. Heartbeats wait behind
@@ -37,7 +39,7 @@ const PIECE_BYTES: usize = 1 << 20;
 const INSTALL_PIECE: Duration = Duration::from_millis(200);
 
 /// Creates a connection per member.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Network {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) views: watch::Receiver<Arc<Metadata>>,
@@ -59,6 +61,12 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = Connection;
 
     async fn new_client(&mut self, to: RaftId, peer: &RaftPeer) -> Connection {
+        self.connection(to, peer)
+    }
+}
+
+impl Network {
+    pub(crate) fn connection(&self, to: RaftId, peer: &RaftPeer) -> Connection {
         let to = Destination { member: to, peer: peer.clone() };
         let transport = Arc::clone(&self.transport);
         let gate = Arc::clone(&self.gate);
@@ -92,6 +100,17 @@ impl Connection {
             // Nobody listens at the other end: openraft waits before it retries.
             Err(why @ CallError::NotSent(_)) => Err(Unreachable::new(&why).into()),
             Err(why @ CallError::NoAnswer(_)) => Err(NetworkError::new(&why).into()),
+        }
+    }
+
+    /// Asks whether the member would grant its vote. `None` if it does not say.
+    pub(crate) async fn pre_vote(
+        &self,
+        request: VoteRequest<TypeConfig>,
+    ) -> Option<VoteResponse<TypeConfig>> {
+        match self.ask(&Request::PreVote(request), Lane::Control, ANSWER_MAX).await {
+            Ok(Response::Vote(answer)) => Some(answer),
+            Ok(_) | Err(_) => None,
         }
     }
 
@@ -140,18 +159,15 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     async fn append_entries(
         &mut self,
         mut request: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
         // openraft names no committed entry until a majority has one of this term. A member that is
         // far behind may be needed for that majority, and only committed entries leave its ring.
         if request.leader_commit.is_none() {
             request.leader_commit = self.log.committed_under(&request.vote);
         }
-        // openraft's timeout for entries is that of a heartbeat. A member that needs longer,
-        // because of a slow flush or a slow network, would never acknowledge any.
-        // A heartbeat gets all the time that openraft allows. A later response does not count, and
-        // a leader without responses rejects all proposals, although nobody replaces it.
-        let limit = if request.entries.is_empty() { option.hard_ttl() } else { ENTRIES_MAX };
+        let is_impatient = request.entries.is_empty() && planted::is("late-answers-dropped");
+        let limit = if is_impatient { Duration::from_millis(100) } else { ANSWER_MAX };
         match self.ask(&Request::Append(request), Lane::Control, limit).await? {
             Response::Append(answer) => Ok(answer),
             other => Err(self.other(other)),
@@ -161,21 +177,11 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     async fn vote(
         &mut self,
         request: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        match self.ask(&Request::Vote(request), Lane::Control, option.soft_ttl()).await? {
-            Response::Vote(answer) => Ok(answer),
-            other => Err(self.other(other)),
-        }
-    }
-
-    // The default implementation grants the pre-vote without asking the member.
-    async fn pre_vote(
-        &mut self,
-        request: VoteRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        match self.ask(&Request::PreVote(request), Lane::Control, option.soft_ttl()).await? {
+        let is_impatient = planted::is("late-votes-dropped");
+        let limit = if is_impatient { Duration::from_millis(225) } else { ANSWER_MAX };
+        match self.ask(&Request::Vote(request), Lane::Control, limit).await? {
             Response::Vote(answer) => Ok(answer),
             other => Err(self.other(other)),
         }
@@ -203,9 +209,9 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     async fn transfer_leader(
         &mut self,
         request: TransferLeaderRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
-        match self.ask(&Request::Transfer(request), Lane::Control, option.soft_ttl()).await? {
+        match self.ask(&Request::Transfer(request), Lane::Control, ANSWER_MAX).await? {
             Response::Transfer(answer) => Ok(answer),
             other => Err(self.other(other)),
         }

@@ -12,6 +12,7 @@ use futures::future::BoxFuture;
 use openraft::{Config, Raft, ServerState, SnapshotPolicy, async_runtime::WatchReceiver as _};
 use parking_lot::Mutex;
 use tokio::{sync::watch, task::JoinHandle};
+use walrus_controller::liveness::{DELAY_MAX_MS, PATIENCE_MAX_MS};
 use walrus_host::spawn_blocking;
 use walrus_metadata::{Command, Metadata, Reply};
 use walrus_storage::{
@@ -32,7 +33,6 @@ use crate::{
     pieces::Pieces,
     propose::{ProposeError, Proposer, StopSignal, stopped},
     quorum::Quorum,
-    restart_guard::{RestartGuard, vote_lease_ms},
     snapshots::Snapshots,
     transport::Transport,
     trim,
@@ -52,15 +52,14 @@ pub struct MetadataNode {
     signals: Signals,
     proposer: Proposer,
     stop: watch::Sender<bool>,
-    restarted: RestartGuard,
     gate: Arc<Gate>,
     pieces: Arc<Mutex<Pieces>>,
     snapshots: Snapshots,
     watcher: JoinHandle<()>,
     /// When the last read began for which this node has caught up.
     pub(crate) last_read: tokio::sync::Mutex<Option<tokio::time::Instant>>,
-    /// Starts the election timers when [`RestartGuard`] permits it.
-    candidate: Option<JoinHandle<()>>,
+    /// Runs [`Elections`], once the start has made its own election.
+    timers: Option<JoinHandle<()>>,
 }
 
 /// What a node without a metadata log does.
@@ -198,7 +197,6 @@ impl MetadataNode {
                 gate.distrust();
             }
 
-            let restarted = RestartGuard::new(log.clone(), config.election_timeout_ms);
             let (machine, views) = Machine::new(snapshots.clone());
             let id = RaftId::from(identity.storage);
             let network = Network {
@@ -207,9 +205,8 @@ impl MetadataNode {
                 log: log.clone(),
                 gate: Arc::clone(&gate),
             };
-            let raft = raft_config(&config);
-            let raft =
-                Raft::new(id, raft, network, log.clone(), machine).await.map_err(not_started)?;
+            let raft = Raft::new(id, raft_config(), network.clone(), log.clone(), machine);
+            let raft = raft.await.map_err(not_started)?;
             let trims = trim::run(raft.clone(), log.clone(), snapshots.clone(), views.clone());
             let (watcher, signals) = supervise(raft.clone(), log.clone(), trims);
             let (stop, stops) = watch::channel(false);
@@ -217,7 +214,6 @@ impl MetadataNode {
             let stops = StopSignal(stops);
             let proposer =
                 Proposer::new(handle, log.clone(), views.clone(), transport, stops, &config);
-            let candidate = None;
             let pieces = Arc::default();
             let mut node = Self {
                 raft,
@@ -226,15 +222,16 @@ impl MetadataNode {
                 signals,
                 proposer,
                 stop,
-                restarted,
                 gate,
                 pieces,
                 snapshots,
                 watcher,
-                candidate,
+                timers: None,
                 last_read: tokio::sync::Mutex::default(),
             };
             let bootstrapped = node.begin(id, start, config.start_timeout).await?;
+            let elections = Arc::clone(&node.proposer.elections);
+            node.timers = Some(tokio::spawn(elections.run(network, Arc::clone(&node.gate))));
             let opened = Opened { bootstrapped, entries, wal_bytes, took: started.elapsed() };
             Ok((node, opened))
         })
@@ -242,21 +239,13 @@ impl MetadataNode {
 
     /// Creates the quorum if there is none and `start` says so. The only voter starts its election
     /// at once instead of after a timeout, because it waits for nobody.
-    async fn begin(
-        &mut self,
-        id: RaftId,
-        start: Start,
-        limit: Duration,
-    ) -> Result<bool, OpenError> {
+    async fn begin(&self, id: RaftId, start: Start, limit: Duration) -> Result<bool, OpenError> {
         if !self.gate.is_proven() {
             return self.begin_unproven(id, &start).await.map(|()| false);
         }
         let mut bootstrapped = false;
         if !self.raft.is_initialized().await.map_err(not_started)? {
-            let Start::Bootstrap(peer) = start else {
-                self.raft.runtime_config().tick(true);
-                return Ok(false);
-            };
+            let Start::Bootstrap(peer) = start else { return Ok(false) };
             let members = BTreeMap::from([(id, peer)]);
             self.raft.initialize(members).await.map_err(not_started)?;
             bootstrapped = true;
@@ -264,15 +253,10 @@ impl MetadataNode {
         let members = self.quorum().members();
         // A node that was joining may have stored only the leader's vote. The leader sends the rest.
         if members.is_empty() && !bootstrapped {
-            self.raft.runtime_config().tick(true);
             return Ok(false);
         }
         if members.iter().any(|member| member.votes && member.id != id) {
-            self.tick_when_allowed(id);
             return Ok(false);
-        }
-        if members.len() > 1 {
-            self.raft.runtime_config().tick(true);
         }
         if !bootstrapped {
             self.raft.trigger().elect(false).await.map_err(not_started)?;
@@ -296,34 +280,13 @@ impl MetadataNode {
             self.shutdown().await;
             return Err(OpenError::SetBack);
         }
-        self.raft.runtime_config().elect(false);
-        self.raft.runtime_config().tick(true);
         Ok(())
-    }
-
-    /// Starts the election timers, after a delay if this voter was restarted.
-    fn tick_when_allowed(&mut self, id: RaftId) {
-        let Some(delay) = self.restarted.election_delay(id.0.as_u128()) else {
-            self.raft.runtime_config().tick(true);
-            return;
-        };
-        let raft = self.raft.clone();
-        self.candidate = Some(tokio::spawn(async move {
-            tokio::time::sleep(delay).await;
-            raft.runtime_config().tick(true);
-        }));
     }
 
     pub fn quorum(&self) -> Quorum {
         let raft = self.raft.clone();
         let proposer = self.proposer.clone();
-        Quorum {
-            raft,
-            proposer,
-            restarted: self.restarted.clone(),
-            gate: Arc::clone(&self.gate),
-            pieces: Arc::clone(&self.pieces),
-        }
+        Quorum { raft, proposer, gate: Arc::clone(&self.gate), pieces: Arc::clone(&self.pieces) }
     }
 
     /// Proposes a command through the current leader and returns the state machine's reply.
@@ -400,8 +363,8 @@ impl MetadataNode {
 
     fn end_tasks(&self) {
         self.watcher.abort();
-        if let Some(candidate) = &self.candidate {
-            candidate.abort();
+        if let Some(timers) = &self.timers {
+            timers.abort();
         }
     }
 
@@ -474,7 +437,7 @@ pub(crate) fn open_files(
     Ok(Files { log, snapshots, entries, wal_bytes: opened.bytes, last_index })
 }
 
-fn raft_config(config: &RaftConfig) -> Arc<Config> {
+fn raft_config() -> Arc<Config> {
     let raft = Config {
         cluster_name: "walrus".into(),
         // Both go by bytes, in `trim.rs`.
@@ -482,19 +445,18 @@ fn raft_config(config: &RaftConfig) -> Arc<Config> {
         max_in_snapshot_log_to_keep: u64::MAX,
         // An entry may carry 1,000 rolls, so a request has few entries.
         max_payload_entries: 64,
-        heartbeat_interval: config.election_timeout_ms / 3,
-        election_timeout_min: config.election_timeout_ms,
-        election_timeout_max: vote_lease_ms(config.election_timeout_ms),
+        // Without its timers openraft uses these only as timeouts: for a heartbeat, for a vote, and
+        // for the last answer of a majority. `elections.rs` has the timers.
+        heartbeat_interval: DELAY_MAX_MS,
+        election_timeout_min: PATIENCE_MAX_MS,
+        election_timeout_max: PATIENCE_MAX_MS + 1,
+        enable_tick: false,
         // For each request, beside the time for its bytes.
         install_snapshot_timeout: 60_000,
         backoff: "20ms 40ms 80ms ..500ms".into(),
-        // The only voter needs no timers: it starts its election itself and has no follower. They
-        // start with the second member.
-        enable_tick: false,
         // A new term commits the entries of earlier ones, so a node never returns older metadata
         // after a restart than before.
         enable_leader_restore: Some(false),
-        enable_pre_vote: Some(true),
         // A member whose disk was set back gets its entries again. `gate.rs` keeps it from doing harm.
         allow_log_reversion: Some(true),
         ..Config::default()

@@ -26,6 +26,7 @@ use walrus_storage::disk::ALIGN_BYTES;
 use crate::{
     author,
     config::RaftConfig,
+    elections::Elections,
     log::{LogStore, Pressure},
     machine::Machine,
     message::{self, MessageError, NotProposed, Proposed, Request, Response},
@@ -86,6 +87,7 @@ pub(crate) enum RequestError {
 pub(crate) struct Proposer {
     raft: Raft<TypeConfig, Machine>,
     pub(crate) log: LogStore,
+    pub(crate) elections: Arc<Elections>,
     views: watch::Receiver<Arc<Metadata>>,
     transport: Arc<dyn Transport>,
     /// In units of [`ALIGN_BYTES`], the smallest WAL group.
@@ -127,9 +129,11 @@ impl Proposer {
         let ring_bytes = usize::try_from(log.wal_stats().ring_bytes).unwrap_or(usize::MAX);
         let units = (ring_bytes / 8 / ALIGN_BYTES).clamp(1, Semaphore::MAX_PERMITS >> 3);
         let fits = (units * ALIGN_BYTES).saturating_sub(OVERHEAD_BYTES);
+        let elections = Elections::new(raft.clone(), log.clone(), config.election_timeout_ms);
         Self {
             raft,
             log,
+            elections: Arc::new(elections),
             views,
             transport,
             under_way: Arc::new(Semaphore::new(units)),
@@ -235,6 +239,9 @@ impl Proposer {
             // Only the leader's ring needs room.
             Some(not_leader) = self.until_not_leader() => return Err(not_leader),
         };
+        if self.has_lost_quorum() {
+            return Err(ProposeError::NotLeader { leader: None });
+        }
         // In a task, so that it keeps its permit until it is written, even if the caller is gone.
         // It ends with Raft at the latest.
         let raft = self.raft.clone();
@@ -264,6 +271,12 @@ impl Proposer {
             Ok(Ok(Some(Err(error)))) => Err(refused(error)),
             Ok(Err(_)) | Err(_) => Err(ProposeError::Unknown),
         }
+    }
+
+    /// Whether this node leads without a majority. An entry that it appended now would have an
+    /// unknown outcome for as long as that lasts.
+    pub(crate) fn has_lost_quorum(&self) -> bool {
+        self.raft.is_leader() && !self.elections.has_quorum()
     }
 
     /// Waits until this node is not the leader. `None` if Raft stops first.

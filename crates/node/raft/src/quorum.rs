@@ -15,7 +15,6 @@ use crate::{
     message::{self, NotProposed, Request, Response, SnapshotRequest},
     pieces::{Added, Pieces},
     propose::{ProposeError, Proposer},
-    restart_guard::RestartGuard,
     types::{Snapshot, TypeConfig},
 };
 
@@ -25,7 +24,6 @@ use crate::{
 pub struct Quorum {
     pub(crate) raft: Raft<TypeConfig, Machine>,
     pub(crate) proposer: Proposer,
-    pub(crate) restarted: RestartGuard,
     pub(crate) gate: Arc<Gate>,
     pub(crate) pieces: Arc<Mutex<Pieces>>,
 }
@@ -61,14 +59,17 @@ impl Quorum {
             self.gate.set_forked();
             return Some(Response::Failed("it has committed entries that the leader lacks".into()));
         }
-        let (Request::Vote(asked) | Request::PreVote(asked)) = request else { return None };
-        self.restarted.refusal(asked).map(Response::Vote)
+        None
     }
 
     async fn respond(&self, request: Request) -> Response {
         let failed = |error: &dyn std::fmt::Display| Response::Failed(error.to_string());
         if let Some(refusal) = self.refusal(&request).await {
             return refusal;
+        }
+        let elections = &self.proposer.elections;
+        if let Some(vote) = request.vote_of_leader() {
+            elections.leader_heard(vote).await;
         }
         if matches!(&request, Request::Append(append) if !append.entries.is_empty()) {
             // Another leader has the entries, so no more pieces follow.
@@ -83,14 +84,8 @@ impl Quorum {
                 Ok(answer) => Response::Append(answer),
                 Err(error) => failed(&error),
             },
-            Request::Vote(request) => match self.raft.vote(request).await {
-                Ok(answer) => Response::Vote(answer),
-                Err(error) => failed(&error),
-            },
-            Request::PreVote(request) => match self.raft.pre_vote(request).await {
-                Ok(answer) => Response::Vote(answer),
-                Err(error) => failed(&error),
-            },
+            Request::Vote(request) => elections.vote(request).await,
+            Request::PreVote(request) => elections.pre_vote(&request),
             Request::Snapshot(whole) => self.install(whole).await,
             Request::SnapshotPiece(piece) => {
                 let added = self.pieces.lock().add(piece);
@@ -102,14 +97,10 @@ impl Quorum {
                     )),
                 }
             }
-            Request::Transfer(request) => {
-                // A leader needs its timers, even when the restart guard still holds them back.
-                self.raft.runtime_config().tick(true);
-                match self.raft.handle_transfer_leader(request).await {
-                    Ok(answer) => Response::Transfer(answer),
-                    Err(error) => failed(&error),
-                }
-            }
+            Request::Transfer(request) => match self.raft.handle_transfer_leader(request).await {
+                Ok(answer) => Response::Transfer(answer),
+                Err(error) => failed(&error),
+            },
             Request::Propose(proposal) => {
                 let until = self.proposer.deadline();
                 let proposed = self.proposer.propose_here(proposal, until).await;

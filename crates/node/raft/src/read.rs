@@ -16,8 +16,8 @@ use crate::{
 
 /// An election fits into it.
 const READ_MAX: Duration = Duration::from_secs(5);
-/// A leader that is silent for this time may have been replaced.
-const ATTEMPT_MAX: Duration = Duration::from_secs(1);
+/// A leader that is silent for this time may have been replaced, unless answers take that long.
+const ATTEMPT_MIN: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("this node cannot catch up with the metadata quorum; try again, or use another node")]
@@ -67,9 +67,13 @@ impl MetadataNode {
 }
 
 impl Quorum {
+    fn attempt_max(&self) -> Duration {
+        ATTEMPT_MIN.max(2 * self.proposer.elections.patience())
+    }
+
     pub(crate) async fn read_index_here(&self) -> Option<u64> {
         Some(
-            timeout(ATTEMPT_MAX, self.raft.ensure_linearizable(ReadPolicy::ReadIndex))
+            timeout(self.attempt_max(), self.raft.ensure_linearizable(ReadPolicy::ReadIndex))
                 .await
                 .ok()?
                 .ok()?
@@ -91,7 +95,7 @@ impl Quorum {
             return self.read_index_here().await;
         };
         let response =
-            self.proposer.ask(to, &Request::ReadIndex, Instant::now() + ATTEMPT_MAX).await?;
+            self.proposer.ask(to, &Request::ReadIndex, Instant::now() + self.attempt_max()).await?;
         if let Ok(Response::ReadIndex(index)) = response { Some(index) } else { None }
     }
 }

@@ -50,6 +50,5 @@ impl Quorum {
     /// Gives its vote back to a member that has caught up.
     pub fn set_proven(&self) {
         self.gate.set_proven();
-        self.raft.runtime_config().elect(true);
     }
 }

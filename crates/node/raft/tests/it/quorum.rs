@@ -2,10 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use walrus_controller::liveness::vote_lease_ms;
 use walrus_metadata::{Command, ConfigResource, FeatureLevel, Reply, SetConfigs, features};
-use walrus_raft::{
-    MembershipError, ProposeError, QuorumMember, RaftConfig, RaftPeer, vote_lease_ms,
-};
+use walrus_raft::{MembershipError, ProposeError, QuorumMember, RaftConfig, RaftPeer};
 use walrus_types::limits::VOTERS_MAX;
 
 use crate::{
