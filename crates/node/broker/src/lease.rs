@@ -4,13 +4,16 @@
 //! with everything that needs it. A fenced broker epoch never writes again: the task that waits in
 //! [`Lease::fenced`] stops the broker, which restarts with a new epoch.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::{
+    sync::atomic::{AtomicBool, AtomicU64, Ordering},
+    time::Duration,
+};
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tracing::warn;
 use walrus_controller::liveness::{Answer, LeaseTimes, NodeLease, PartitionLease};
-use walrus_replication::UptimeMs;
+use walrus_types::{NodeId, UptimeMs};
 
 /// The lease of the current broker epoch.
 #[derive(Debug)]
@@ -20,7 +23,7 @@ pub struct Lease {
     all_append_until_ms: AtomicU64,
     /// When the last heartbeat that extended the lease was sent, in milliseconds of uptime.
     extended_ms: AtomicU64,
-    /// When the last heartbeat that a controller answered was sent, in milliseconds of uptime.
+    /// When a controller last answered, in milliseconds of uptime.
     contacted_ms: AtomicU64,
     /// Read without a lock by appends to partitions with a single replica.
     is_fenced: AtomicBool,
@@ -41,16 +44,31 @@ impl Lease {
     }
 
     /// The controller of Raft term `term` answered the heartbeat sent at `sent`.
-    pub fn beat_answered(&self, term: u64, sent: UptimeMs, answer: Answer) {
-        self.contacted(sent);
+    pub fn beat_answered(&self, term: u64, sent: UptimeMs, answer: Answer, now: UptimeMs) {
+        self.contacted(now);
         match answer {
             Answer::Extended => {
-                self.change(|node| node.heartbeat_answered(term, sent));
+                self.change(|node| node.heartbeat_answered(term, sent, now));
                 self.extended_ms.fetch_max(sent.0, Ordering::Relaxed);
             }
             Answer::Fenced => self.set_fenced("the controller"),
             Answer::Withheld => {}
         }
+    }
+
+    /// `node` accepted an append of any partition that was sent at `sent`.
+    pub(crate) fn append_answered(&self, node: NodeId, sent: UptimeMs) {
+        self.node.lock().append_answered(node, sent);
+    }
+
+    /// The sending time of the newest append that `node` has accepted.
+    pub(crate) fn accepted_by(&self, node: NodeId) -> Option<UptimeMs> {
+        self.node.lock().accepted_by(node)
+    }
+
+    /// The present duration of the lease, which delays may have stretched.
+    pub fn ttl(&self) -> Duration {
+        Duration::from_millis(self.node.lock().ttl_ms())
     }
 
     /// Ends the lease for good: `who` reported that this broker epoch is fenced.
@@ -131,8 +149,6 @@ impl Lease {
 
 #[cfg(test)]
 mod tests {
-    use walrus_types::NodeId;
-
     use super::*;
 
     #[tokio::test]
@@ -140,16 +156,16 @@ mod tests {
         let lease = Lease::new(LeaseTimes::default());
         let partition = PartitionLease::open(2, [NodeId(2), NodeId(3)]);
         assert!(!lease.may_append(&partition, UptimeMs(5)), "nothing was heard yet");
-        lease.beat_answered(1, UptimeMs(0), Answer::Extended);
+        lease.beat_answered(1, UptimeMs(0), Answer::Extended, UptimeMs(0));
         assert!(lease.may_append(&partition, UptimeMs(5)) && !lease.is_fenced());
-        lease.beat_answered(1, UptimeMs(3), Answer::Withheld);
+        lease.beat_answered(1, UptimeMs(3), Answer::Withheld, UptimeMs(3));
         assert!(lease.may_append(&partition, UptimeMs(5)));
         assert_eq!(
             (lease.since_extended_ms(UptimeMs(5)), lease.since_contact_ms(UptimeMs(5))),
             (5, 2)
         );
-        lease.beat_answered(1, UptimeMs(4), Answer::Fenced);
-        lease.beat_answered(2, UptimeMs(5), Answer::Extended);
+        lease.beat_answered(1, UptimeMs(4), Answer::Fenced, UptimeMs(4));
+        lease.beat_answered(2, UptimeMs(5), Answer::Extended, UptimeMs(5));
         assert!(!lease.may_append(&partition, UptimeMs(6)) && lease.is_fenced());
         lease.fenced().await;
     }
@@ -159,7 +175,7 @@ mod tests {
         let times = LeaseTimes::default();
         let lease = Lease::new(times);
         let partition = PartitionLease::open(2, [NodeId(2), NodeId(3)]);
-        lease.beat_answered(1, UptimeMs(100), Answer::Extended);
+        lease.beat_answered(1, UptimeMs(100), Answer::Extended, UptimeMs(100));
         let end = 100 + times.ttl_ms - times.margin_ms;
         assert!(lease.may_append(&partition, UptimeMs(end - 1)));
         assert!(!lease.may_append(&partition, UptimeMs(end)));

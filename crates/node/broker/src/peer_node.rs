@@ -92,15 +92,15 @@ pub enum JoinError {
 /// Handles heartbeats.
 pub trait Heartbeats: Send + Sync + 'static {
     /// Returns the reply to a heartbeat.
-    fn heartbeat(&self, from: PeerIdentity, bytes: &[u8]) -> Bytes;
+    fn heartbeat(self: Arc<Self>, from: PeerIdentity, bytes: Bytes) -> BoxFuture<'static, Bytes>;
 
     /// The control connection of a broker ended.
     fn peer_ended(&self, from: PeerIdentity);
 }
 
 impl Heartbeats for ControllerState {
-    fn heartbeat(&self, from: PeerIdentity, bytes: &[u8]) -> Bytes {
-        self.heartbeat(from, bytes)
+    fn heartbeat(self: Arc<Self>, from: PeerIdentity, bytes: Bytes) -> BoxFuture<'static, Bytes> {
+        Box::pin(async move { Self::heartbeat(&self, from, &bytes).await })
     }
 
     fn peer_ended(&self, from: PeerIdentity) {
@@ -349,7 +349,7 @@ impl PeerHandler for PeerNode {
                 nothing()
             }
             Subject::Heartbeat => match self.heartbeats.get() {
-                Some(heartbeats) => Box::pin(std::future::ready(heartbeats.heartbeat(from, &body))),
+                Some(heartbeats) => Arc::clone(heartbeats).heartbeat(from, body),
                 None => nothing(),
             },
             Subject::Roll => match self.rolls.get() {

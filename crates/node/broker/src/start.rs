@@ -10,7 +10,7 @@ use crate::{
     controller::{apply_metadata, broker_cluster, monitor, removals},
     disks::keeper,
     history,
-    partition::follower_events::probe,
+    partition::contact,
     quarantine, scrub,
     tasks::Tasks,
 };
@@ -19,7 +19,7 @@ use crate::{
 pub fn start(broker: &Arc<Broker>, tasks: &Tasks) {
     tasks.spawn("apply metadata", apply_metadata::run(Arc::clone(broker)));
     tasks.spawn("controller", broker_cluster::run(Arc::clone(broker)));
-    tasks.spawn("probe followers", probe(Arc::clone(broker)));
+    tasks.spawn("probe followers", contact::run(Arc::clone(broker)));
     tasks.spawn("confirm copies", confirm::run(Arc::clone(broker)));
     tasks.spawn("monitor", monitor::run(Arc::clone(broker)));
     tasks.spawn("compaction", compaction::run(Arc::clone(broker)));

@@ -168,6 +168,7 @@ impl Config {
             let found = flags.dev_surroundings.clone();
             config.put_dev_defaults(Dev { topics: flags.topic.clone(), found });
         }
+        config.failover.is_lease_fixed = *config.source("failover.lease-ms") != Source::Default;
         config.raise_defaults(machine);
         config.fit(machine.memory_limit);
         // After an invalid value a setting still has its default. Do not report the same setting

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use walrus_admin_api::{ApiError, Code, LastResort, finding::Finding};
-use walrus_broker::{Broker, partition::follower_events::is_cut_off, tasks::Tasks};
+use walrus_broker::{Broker, partition::contact::is_cut_off, tasks::Tasks};
 use walrus_frontend::Frontend;
 use walrus_links::Links;
 use walrus_types::NodeId;

@@ -160,7 +160,7 @@ fn moves(
                 policy: terms.policy,
                 leader_racks: &terms.leader_racks,
                 is_balanced: terms.is_balanced,
-                hotness: hotness(topic, chain),
+                hotness: hotness(topic, chain, 0),
                 traffic: loads.traffic.get(&partition).copied().unwrap_or(0),
                 moving_to: moving.get(&partition).copied().or(stays),
                 assigned: wishes.get(&partition).map_or(&[], Vec::as_slice),

@@ -23,7 +23,7 @@ use crate::{
     Broker,
     controller::{
         balance::roll_reason,
-        cluster::{Cluster, Copying, Fencing},
+        cluster::{Cluster, Copying, FENCE_MAX, Fencing},
         heartbeat, messages,
         messages::{BeatReply, BeatRequest, Orders},
         term,
@@ -38,8 +38,6 @@ use crate::{
     },
 };
 
-/// Timeout for a broker to fence, flush and report.
-const FENCE_MAX: Duration = Duration::from_secs(10);
 /// Timeout for a replica to copy missing records.
 const COPY_MAX: Duration = Duration::from_secs(30);
 /// How long a broker that stops waits for the next controller.
@@ -55,7 +53,7 @@ pub async fn run(broker: Arc<Broker>) {
     let state = Arc::clone(&broker.controller);
     let world = Arc::new(BrokerCluster(Arc::clone(&broker)));
     tokio::select! {
-        () = heartbeat::run(Arc::clone(&world), state.times.beat_max()) => {}
+        () = heartbeat::run(Arc::clone(&world)) => {}
         () = term::run(world, state) => {}
         () = broker.draining() => {}
     }
@@ -270,7 +268,7 @@ impl Cluster for BrokerCluster {
         let request = BeatRequest { node: broker.identity.node, beat, lag, load };
         if StorageId::from(leader) == broker.identity.storage {
             let me = self.identity();
-            let answer = broker.controller.heartbeat(me, &request.encode(me.level));
+            let answer = broker.controller.heartbeat(me, &request.encode(me.level)).await;
             return BeatReply::decode(&answer, me.level);
         }
         let members = broker.raft.quorum().members();
@@ -281,10 +279,7 @@ impl Cluster for BrokerCluster {
         let how = (Lane::Control, Subject::Heartbeat);
         let storage = Some(StorageId::from(leader));
         let body = |to: PeerIdentity| request.encode(to.level);
-        let asked = broker
-            .peers
-            .ask_in_form(at, storage, how, body, broker.controller.times.beat_max())
-            .await;
+        let asked = broker.peers.ask_in_form(at, storage, how, body, heartbeat::BEAT_MAX).await;
         let (peer, answer) = asked?;
         BeatReply::decode(&answer, peer.level)
     }
@@ -295,7 +290,7 @@ impl Cluster for BrokerCluster {
             self.0.time.heard(clock);
         }
         self.0.controller.answered(reply);
-        self.0.lease.beat_answered(reply.term, sent, reply.answer);
+        self.0.lease.beat_answered(reply.term, sent, reply.answer, self.0.clock.uptime());
     }
 
     fn quorum_age_ms(&self) -> Option<u64> {
@@ -307,8 +302,12 @@ impl Cluster for BrokerCluster {
         self.0.raft.quorum().caught_up(term).await.is_ok()
     }
 
-    async fn elect(&self) -> Result<(), MembershipError> {
-        self.0.raft.quorum().elect().await
+    fn leader_is_gone(&self) {
+        self.0.raft.quorum().leader_is_gone();
+    }
+
+    fn elect(&self) {
+        self.0.raft.quorum().elect();
     }
 
     fn members(&self) -> Vec<walrus_raft::QuorumMember> {

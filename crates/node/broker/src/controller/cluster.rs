@@ -1,7 +1,7 @@
 //! What the controller needs from outside: the metadata quorum, other brokers, clocks. Implemented
 //! by the broker, and by a fake in tests.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use tokio::sync::watch;
 use walrus_config::RepairConfig;
@@ -17,6 +17,9 @@ use crate::{
     peer::PeerError,
     replica::messages::{RepairOrder, RepairReply},
 };
+
+/// Timeout for a broker to fence, flush and report.
+pub(super) const FENCE_MAX: Duration = Duration::from_secs(10);
 
 /// Records that a replica of a fenced segment has to copy from another replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -118,8 +121,11 @@ pub(crate) trait Cluster: Send + Sync + 'static {
     /// Returns false when the metadata quorum has stopped.
     fn caught_up(&self, term: u64) -> impl Future<Output = bool> + Send;
 
+    /// The process of the leader of the metadata quorum has ended.
+    fn leader_is_gone(&self);
+
     /// Starts an election because the leader's process is gone.
-    fn elect(&self) -> impl Future<Output = Result<(), MembershipError>> + Send;
+    fn elect(&self);
 
     /// The members of the metadata quorum.
     fn members(&self) -> Vec<walrus_raft::QuorumMember>;

@@ -316,9 +316,10 @@ impl Cluster for Fake {
         self.caught_up.subscribe().wait_for(|upto| *upto >= term).await.is_ok()
     }
 
-    async fn elect(&self) -> Result<(), MembershipError> {
+    fn leader_is_gone(&self) {}
+
+    fn elect(&self) {
         self.log.lock().elections.push(Instant::now());
-        Ok(())
     }
 
     fn members(&self) -> Vec<walrus_raft::QuorumMember> {

@@ -1,64 +1,86 @@
 //! Sends heartbeats to the controller, ten per second.
 //!
 //! A failed heartbeat is repeated at once, to the current controller: an election takes half of a
-//! lease.
+//! lease. A late one is followed by the next, and its answer still counts when it comes.
 
 use std::{sync::Arc, time::Duration};
 
+use futures::{StreamExt as _, stream::FuturesUnordered};
 use tokio::{
     sync::watch,
-    time::{sleep, timeout},
+    time::{Instant, sleep_until, timeout},
 };
 use tracing::debug;
-use walrus_raft::LeaderAndTerm;
+use walrus_controller::liveness::DELAY_MAX_MS;
+use walrus_raft::{LeaderAndTerm, RaftId};
+use walrus_types::UptimeMs;
 
 use crate::{controller::cluster::Cluster, nodes::is_alone};
 
 /// Interval of the heartbeats.
 const BEAT_EACH: Duration = Duration::from_millis(100);
+/// Their interval while answers are outstanding. The controller misses no node for a slow link.
+const BEAT_UNANSWERED: Duration = Duration::from_millis(300);
 /// Pause before a failed heartbeat is repeated.
 const BEAT_AGAIN: Duration = Duration::from_millis(20);
+/// Timeout of a heartbeat. It limits how many are under way.
+pub(super) const BEAT_MAX: Duration = Duration::from_millis(DELAY_MAX_MS);
 
-/// Sends heartbeats, each within `limit`, while it is polled. A single broker has no need for them.
-pub(crate) async fn run<C: Cluster>(cluster: Arc<C>, limit: Duration) {
+/// Sends heartbeats while it is polled. A single broker has no need for them.
+pub(crate) async fn run<C: Cluster>(cluster: Arc<C>) {
     let mut views = cluster.views();
     let mut leadership = cluster.leadership();
     // The borrowed view is dropped at once: it would block the next version.
     while views.wait_for(|metadata| !is_alone(metadata)).await.is_ok() {
-        let wait = one(&*cluster, &mut leadership, limit).await;
+        let leader = leadership.borrow_and_update().leader;
+        let Some(leader) = leader else {
+            changed(&mut leadership).await;
+            continue;
+        };
         tokio::select! {
-            () = sleep(wait) => {}
+            () = send_to(&*cluster, leader) => {}
             () = changed(&mut leadership) => {}
         }
     }
 }
 
-/// Sends one heartbeat and returns the pause before the next.
-async fn one<C: Cluster>(
-    cluster: &C,
-    leadership: &mut watch::Receiver<LeaderAndTerm>,
-    limit: Duration,
-) -> Duration {
-    let leader = leadership.borrow_and_update().leader;
-    let Some(leader) = leader else { return BEAT_AGAIN };
-    let sent = cluster.uptime();
-    let answer = tokio::select! {
-        answer = timeout(limit, cluster.beat(leader)) => answer,
-        () = changed(leadership) => return Duration::ZERO,
-    };
-    match answer {
-        Ok(Ok(reply)) if reply.controller.is_some() => {
-            cluster.beat_answered(sent, &reply);
-            BEAT_EACH.saturating_sub(Duration::from_millis(cluster.uptime().since(sent)))
+/// Sends heartbeats to one leader of the metadata quorum, until this broker is the only one.
+async fn send_to<C: Cluster>(cluster: &C, leader: RaftId) {
+    let beat = async |sent: UptimeMs| (sent, timeout(BEAT_MAX, cluster.beat(leader)).await);
+    let mut under_way = FuturesUnordered::new();
+    let mut last_sent = Instant::now();
+    let mut next = last_sent;
+    let mut newest_answered = UptimeMs(0);
+    loop {
+        let (sent, answer) = tokio::select! {
+            biased;
+            Some(ended) = under_way.next() => ended,
+            () = sleep_until(next) => {
+                if is_alone(&cluster.views().borrow()) {
+                    return;
+                }
+                under_way.push(beat(cluster.uptime()));
+                last_sent = Instant::now();
+                next = last_sent + BEAT_UNANSWERED;
+                continue;
+            }
+        };
+        let mut due = Instant::now() + BEAT_AGAIN;
+        match answer {
+            Ok(Ok(reply)) if reply.controller.is_some() => {
+                due = last_sent + BEAT_EACH;
+                // An answer that was overtaken has older reports.
+                if sent >= newest_answered {
+                    newest_answered = sent;
+                    cluster.beat_answered(sent, &reply);
+                }
+            }
+            Ok(Ok(_no_controller)) => {}
+            Ok(Err(why)) => debug!(%why, "heartbeat failed"),
+            Err(_elapsed) => debug!("heartbeat timed out"),
         }
-        Ok(Ok(_no_controller)) => BEAT_AGAIN,
-        Ok(Err(why)) => {
-            debug!(%why, "heartbeat failed");
-            BEAT_AGAIN
-        }
-        Err(_elapsed) => {
-            debug!("heartbeat timed out");
-            BEAT_AGAIN
+        if under_way.is_empty() {
+            next = due;
         }
     }
 }
@@ -74,52 +96,51 @@ async fn changed(leadership: &mut watch::Receiver<LeaderAndTerm>) {
 mod tests {
     use std::sync::atomic::Ordering::Relaxed;
 
+    use tokio::time::sleep;
+
     use super::*;
     use crate::controller::fake::{self, Fake};
 
-    const LIMIT: Duration = Duration::from_millis(300);
+    /// A broker whose controller is node 2, and which sends heartbeats.
+    fn beating() -> Arc<Fake> {
+        let cluster = Fake::of(fake::cluster(3, 1));
+        cluster.leads(2, 7);
+        tokio::spawn(run(Arc::clone(&cluster)));
+        cluster
+    }
+
+    async fn until(cluster: &Fake, holds: impl Fn(&fake::Log) -> bool) {
+        let waiting = async {
+            while !holds(&cluster.log.lock()) {
+                sleep(Duration::from_millis(1)).await;
+            }
+        };
+        timeout(Duration::from_secs(60), waiting).await.unwrap();
+    }
 
     #[tokio::test]
     async fn a_heartbeat_goes_to_whoever_leads_and_its_answer_counts_from_when_it_was_sent() {
-        let cluster = Fake::of(fake::cluster(3, 1));
-        cluster.leads(2, 7);
+        let cluster = beating();
         cluster.uptime.store(1000, Relaxed);
-        let mut leadership = cluster.leadership();
-        assert_eq!(one(&*cluster, &mut leadership, LIMIT).await, BEAT_EACH);
-        let answered = cluster.log.lock().answered.clone();
-        assert_eq!(answered, [(1000, 7)]);
-        cluster.down(2);
-        assert_eq!(one(&*cluster, &mut leadership, LIMIT).await, BEAT_AGAIN);
+        until(&cluster, |log| log.answered.contains(&(1000, 7))).await;
         cluster.leads(3, 8);
-        assert_eq!(one(&*cluster, &mut leadership, LIMIT).await, BEAT_EACH);
-        assert_eq!(cluster.log.lock().beats, [2, 2, 3]);
+        until(&cluster, |log| log.beats.contains(&3)).await;
     }
 
     #[tokio::test]
-    async fn a_heartbeat_that_hangs_is_given_up_when_another_leads() {
-        let cluster = Fake::of(fake::cluster(3, 1));
-        cluster.leads(2, 7);
+    async fn a_heartbeat_that_hangs_is_followed_by_others_and_given_up_when_another_leads() {
+        let cluster = beating();
         cluster.log.lock().hangs.insert(2);
-        let mut leadership = cluster.leadership();
-        let (wait, ()) = tokio::join!(one(&*cluster, &mut leadership, LIMIT), async {
-            while cluster.log.lock().beats.is_empty() {
-                tokio::task::yield_now().await;
-            }
-            cluster.leads(3, 8);
-        });
-        assert_eq!(wait, Duration::ZERO);
-        assert_eq!(one(&*cluster, &mut leadership, LIMIT).await, BEAT_EACH);
-        assert_eq!(cluster.log.lock().answered, [(0, 8)]);
+        until(&cluster, |log| log.beats.len() >= 2).await;
+        cluster.leads(3, 8);
+        until(&cluster, |log| log.answered.first() == Some(&(0, 8))).await;
     }
 
     #[tokio::test]
-    async fn who_is_no_controller_is_asked_again_soon() {
-        let cluster = Fake::of(fake::cluster(3, 1));
-        let mut leadership = cluster.leadership();
-        assert_eq!(one(&*cluster, &mut leadership, LIMIT).await, BEAT_AGAIN);
-        cluster.leads(2, 7);
+    async fn who_is_no_controller_extends_nothing_and_is_asked_again() {
+        let cluster = beating();
         cluster.log.lock().no_controller.insert(2);
-        assert_eq!(one(&*cluster, &mut leadership, LIMIT).await, BEAT_AGAIN);
+        until(&cluster, |log| log.beats.len() >= 3).await;
         assert_eq!(cluster.log.lock().answered, []);
     }
 }

@@ -28,11 +28,17 @@ fn still_open(metadata: &Metadata, id: SegmentId) -> Option<(&Arc<Topic>, &Arc<C
     (partition.open().key.epoch == id.epoch).then_some((topic, partition))
 }
 
-/// Order of the work: internal topics first, then the partitions with the most data in their last
-/// sealed segment.
-pub(crate) fn hotness(topic: &Topic, partition: &Chain) -> u64 {
-    let written = || partition.sealed().last().map_or(0, |(_, sealed)| sealed.bytes);
-    if topic.name.starts_with("__") { u64::MAX } else { written() }
+/// Order of the work: internal topics first, then the partitions whose producers were writing and
+/// wait now, and then those with the most data in their last sealed segment.
+pub(crate) fn hotness(topic: &Topic, partition: &Chain, bytes_per_s: u64) -> u64 {
+    const WITH_PRODUCERS: u64 = u64::MAX / 2;
+    if topic.name.starts_with("__") {
+        return u64::MAX;
+    }
+    if bytes_per_s > 0 {
+        return WITH_PRODUCERS.saturating_add(bytes_per_s);
+    }
+    partition.sealed().last().map_or(0, |(_, sealed)| sealed.bytes)
 }
 
 /// A segment that a fenced broker left open, as input for the seal.
@@ -40,13 +46,14 @@ pub(crate) fn unsealed_segment(
     id: TopicPartition,
     partition: &Chain,
     topic: &Topic,
+    bytes_per_s: u64,
 ) -> UnsealedSegment {
     let open = partition.open();
     UnsealedSegment {
         id: open.key.of(id),
         replicas: open.replicas.to_vec(),
         write_quorum: usize::from(open.write_quorum),
-        hotness: hotness(topic, partition),
+        hotness: hotness(topic, partition, bytes_per_s),
     }
 }
 

@@ -13,7 +13,7 @@ use std::{
 use tokio::{
     sync::Semaphore,
     task::{JoinError, JoinSet},
-    time::{MissedTickBehavior, timeout},
+    time::{Instant, sleep_until, timeout},
 };
 use tracing::{debug, error, info, warn};
 use walrus_controller::{
@@ -26,11 +26,11 @@ use walrus_controller::{
 use walrus_metadata::{Command, Leader, Metadata, Reply, Roll, RollRefusal};
 use walrus_raft::ProposeError;
 use walrus_replication::{Held, UptimeMs, Writer};
-use walrus_types::{BrokerEpoch, NodeId, SegmentId};
+use walrus_types::{BrokerEpoch, NodeId, SegmentId, limits::CHANGES_PER_COMMAND_MAX};
 
 use crate::{
     controller::{
-        cluster::{Cluster, Copying, Fencing},
+        cluster::{Cluster, Copying, FENCE_MAX, Fencing},
         rolls::{self, ByHand, NoRoll},
         state::{Agreed, ControllerState},
     },
@@ -38,10 +38,12 @@ use crate::{
     wait,
 };
 
-/// Interval of the timer.
+/// The timer looks at every segment that is left. It pauses this long for each [`STEP_SEGMENTS`] of
+/// them, so that its share of the CPU does not grow with their number.
 const TICK: Duration = Duration::from_millis(50);
-/// Timeout for a broker to fence and report; it is asked again anyway.
-const FENCE_MAX: Duration = Duration::from_secs(3);
+/// One fence request names this many segments. The next follows when it is answered, so the most
+/// urgent ones are sealed first, and a slow broker sets the pace.
+const STEP_SEGMENTS: usize = CHANGES_PER_COMMAND_MAX;
 /// Concurrent copies of one seal.
 const COPIES_MAX: usize = 64;
 /// Placements within this time use the same load figures.
@@ -52,7 +54,12 @@ const TELL_AGAIN_MS: u64 = 1_000;
 /// The end of a task.
 #[derive(Debug)]
 enum Event {
-    Answered(NodeId, Result<Vec<(SegmentId, Report)>, PeerError>),
+    Answered {
+        node: NodeId,
+        reports: Result<Vec<(SegmentId, Report)>, PeerError>,
+        /// The segments for the following requests.
+        rest: Vec<SegmentId>,
+    },
     Copied(SegmentId, NodeId, Option<Held>),
     Proposed(Vec<(SegmentId, Outcome)>, Option<Refused>),
 }
@@ -131,8 +138,7 @@ impl<C: Cluster> Seal<C> {
         // A broker may have returned since `begin`.
         views.mark_changed();
         let segments = self.left.len();
-        let mut ticks = tokio::time::interval(TICK);
-        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut next_tick = Instant::now();
         while self.machine.remaining() > 0 {
             tokio::select! {
                 Some(event) = self.under_way.join_next() => self.ended(event),
@@ -143,7 +149,11 @@ impl<C: Cluster> Seal<C> {
                     let metadata = Arc::clone(&views.borrow_and_update());
                     self.review(&metadata);
                 }
-                _ = ticks.tick() => self.tick(),
+                () = sleep_until(next_tick) => {
+                    self.tick();
+                    let steps = self.left.len().div_ceil(STEP_SEGMENTS).max(1);
+                    next_tick = Instant::now() + TICK * u32::try_from(steps).unwrap_or(u32::MAX);
+                }
             }
         }
         let took_ms = self.cluster.uptime().since(self.begun);
@@ -235,10 +245,14 @@ impl<C: Cluster> Seal<C> {
     fn ended(&mut self, event: Result<Event, JoinError>) {
         let now = self.cluster.uptime();
         let effects = match whole(event) {
-            Event::Answered(node, answer) => {
+            Event::Answered { node, reports, mut rest } => {
                 self.asked.remove(&node);
-                match answer {
-                    Ok(reports) => self.machine.answered(node, &reports, now),
+                match reports {
+                    Ok(reports) => {
+                        rest.retain(|id| self.left.contains(id));
+                        self.ask(node, rest);
+                        self.machine.answered(node, &reports, now)
+                    }
                     Err(why) => {
                         debug!(%node, fenced = %self.leader.node, %why, "fence request failed");
                         Vec::new()
@@ -292,10 +306,11 @@ impl<C: Cluster> Seal<C> {
         self.tell_blocked(blocked);
     }
 
-    fn ask(&mut self, node: NodeId, segments: Vec<SegmentId>) {
-        if !self.asked.insert(node) {
+    fn ask(&mut self, node: NodeId, mut segments: Vec<SegmentId>) {
+        if segments.is_empty() || !self.asked.insert(node) {
             return;
         }
+        let rest = segments.split_off(segments.len().min(STEP_SEGMENTS));
         let Leader { node: fenced, broker_epoch } = self.leader;
         let fenced = Writer { node: fenced, broker_epoch };
         let fencing = Fencing { fenced, index: self.index, segments };
@@ -304,7 +319,7 @@ impl<C: Cluster> Seal<C> {
             let answer = timeout(FENCE_MAX, cluster.fence(node, fencing)).await;
             let late =
                 |_elapsed| Err(PeerError::NoAnswer(format!("timed out after {FENCE_MAX:?}")));
-            Event::Answered(node, answer.unwrap_or_else(late))
+            Event::Answered { node, reports: answer.unwrap_or_else(late), rest }
         });
     }
 

@@ -20,7 +20,7 @@ use std::{
 use bytes::Bytes;
 use parking_lot::Mutex;
 use tokio::{
-    sync::{Notify, oneshot},
+    sync::{Notify, oneshot, watch},
     time::timeout,
 };
 use walrus_controller::{
@@ -39,6 +39,7 @@ pub use self::failures::FailedRepair;
 pub(crate) use self::loads::PartitionLoads;
 use self::{failures::Failures, loads::Reported};
 use super::{
+    heartbeat::BEAT_MAX,
     messages::{BeatReply, BeatRequest},
     times::Times,
 };
@@ -116,7 +117,7 @@ struct ActiveTerm {
     /// Leases may be extended until then: a majority of voters has answered, so no other controller
     /// exists before. An absolute time, so that a process that was suspended does not rely on an
     /// old answer.
-    quorum_until: UptimeMs,
+    quorum_until: watch::Sender<UptimeMs>,
     /// When each broker was last found removable. At most one entry for each broker.
     removable: BTreeMap<NodeId, UptimeMs>,
     failures: Failures,
@@ -154,39 +155,60 @@ impl ControllerState {
         self.leaves.load(Ordering::Acquire)
     }
 
+    /// Whether all brokers know that this one is about to stop.
+    pub(crate) fn is_known_to_leave(&self) -> bool {
+        self.reports.lock().silent.contains_key(&self.me)
+    }
+
     /// Returns the reply to a heartbeat.
-    pub fn heartbeat(&self, from: PeerIdentity, bytes: &[u8]) -> Bytes {
-        let reply = match BeatRequest::decode(bytes, from.level) {
+    pub async fn heartbeat(&self, from: PeerIdentity, bytes: &[u8]) -> Bytes {
+        let arrived = self.clock.uptime();
+        let mut reply = match BeatRequest::decode(bytes, from.level) {
             // A broker sends heartbeats only for itself.
-            Ok(request) if request.node == from.node => self.heard(request, self.clock.uptime()),
+            Ok(request) if request.node == from.node => self.heard(request, arrived),
             Ok(_) | Err(_) => self.no_controller(),
         };
+        if reply.answer == Answer::Extended && !self.was_only_controller(reply.term, arrived).await
+        {
+            // There may be a new controller: the sender has to look for it.
+            reply = self.no_controller();
+        }
         reply.encode(from.level)
     }
 
-    /// Like [`ControllerState::heartbeat`], for a decoded message at a given time.
-    pub fn heard(&self, request: BeatRequest, now: UptimeMs) -> BeatReply {
+    /// Whether a majority of voters proves that no later controller existed at that time. If their
+    /// answers are late, this waits for them.
+    pub(super) async fn was_only_controller(&self, term: u64, at: UptimeMs) -> bool {
+        let mut proofs = match self.active.lock().as_ref() {
+            Some(active) if active.term == term => active.quorum_until.subscribe(),
+            Some(_) | None => return false,
+        };
+        let proven = timeout(BEAT_MAX, proofs.wait_for(|until| at <= *until)).await;
+        matches!(proven, Ok(Ok(_)))
+    }
+
+    /// The reply to a heartbeat that arrives now. It extends a lease only if this broker is still the
+    /// controller, which [`ControllerState::heartbeat`] has to prove before it is sent.
+    pub(super) fn heard(&self, request: BeatRequest, now: UptimeMs) -> BeatReply {
         let BeatRequest { node, beat, lag, load } = request;
         let mut active = self.active.lock();
-        let Some(ActiveTerm { term, watch, board, reported, quorum_until, reach, .. }) =
-            active.as_mut()
-        else {
+        let Some(ActiveTerm { term, watch, board, reported, reach, .. }) = active.as_mut() else {
             return self.no_controller();
         };
         let broker_epoch = beat.broker_epoch;
         let answer = watch.heartbeat(node, beat, now);
-        if answer == Answer::Extended && now > *quorum_until {
-            // There may be a new controller: the sender has to look for it.
-            return self.no_controller();
-        }
         if answer == Answer::Extended {
             board.receive(node, broker_epoch, &lag);
         }
         if let Some(load) = load {
             reported.add(node, load, now);
         }
-        let NodeReports { silent, unreachable, undialable, full_disks, slow_disks, loads } =
+        let NodeReports { mut silent, unreachable, undialable, full_disks, slow_disks, loads } =
             heard(watch, reported, reach, now);
+        // A broker that stops waits for its own name, so it gets that when all others have it.
+        if answer == Answer::Extended && !watch.is_known_to_leave(node, now) {
+            silent.remove(&node);
+        }
         BeatReply {
             answer,
             term: *term,
@@ -338,7 +360,7 @@ impl ControllerState {
         };
         let board = Board::begin(term, now);
         let reported = Reported::default();
-        let quorum_until = UptimeMs(0);
+        let quorum_until = watch::Sender::new(UptimeMs(0));
         let removable = BTreeMap::new();
         let failures = Failures::default();
         let reach = Reach::default();
@@ -358,7 +380,7 @@ impl ControllerState {
     /// A majority of voters has answered: until then there is no other controller.
     pub fn quorum_until(&self, until: UptimeMs) {
         if let Some(active) = self.active.lock().as_mut() {
-            active.quorum_until = until;
+            active.quorum_until.send_replace(until);
         }
     }
 
@@ -416,13 +438,14 @@ impl ControllerState {
     }
 
     /// The brokers to fence now. A controller without a majority of voters receives no heartbeats,
-    /// although the others are alive: it fences nobody. After such a gap the watch starts to count
-    /// again.
+    /// although the others are alive. So its watch advances only as far as a majority has answered.
     pub fn tick(&self, now: UptimeMs) -> Vec<Fence> {
-        match self.active.lock().as_mut() {
-            Some(active) if now <= active.quorum_until => active.watch.tick(now),
-            _ => Vec::new(),
-        }
+        let mut active = self.active.lock();
+        let Some(ActiveTerm { watch, quorum_until, .. }) = active.as_mut() else {
+            return Vec::new();
+        };
+        let proven = now.min(*quorum_until.borrow());
+        watch.tick(proven)
     }
 
     /// The process of that broker is gone. Returns its fence, if it was not fenced yet.

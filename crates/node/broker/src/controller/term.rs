@@ -48,6 +48,7 @@ use crate::{
         rolls,
         seal::{Seal, whole},
         state::{ControllerState, Ended},
+        times::{QUORUM_PROVES_MS, SILENT_BEFORE_MS},
     },
     nodes::is_alone,
 };
@@ -109,7 +110,7 @@ async fn serve_term<C: Cluster>(
     let metadata = Arc::clone(&cluster.views().borrow());
     let before = before.and_then(|leader| metadata.node_of(StorageId::from(leader)));
     info!(term, after = ?before, "this node is now the controller");
-    state.begin(term, before.map(|node| (node, state.times.silent_before_ms())), cluster.uptime());
+    state.begin(term, before.map(|node| (node, SILENT_BEFORE_MS)), cluster.uptime());
     let _ends = EndTerm(state);
     tokio::select! {
         biased;
@@ -165,6 +166,9 @@ async fn succeed<C: Cluster>(cluster: &C, state: &ControllerState) {
         state.settled(node, ended);
         return;
     }
+    if cluster.leadership().borrow().leader == leader {
+        cluster.leader_is_gone();
+    }
     let me = cluster.me().storage;
     let members = cluster.members();
     let mut successors = members.iter().filter(|member| member.votes && Some(member.id) != leader);
@@ -173,9 +177,7 @@ async fn succeed<C: Cluster>(cluster: &C, state: &ControllerState) {
     sleep_until(wait_until + SUCCESSOR_EACH * u32::try_from(rank).unwrap_or(u32::MAX)).await;
     if cluster.leadership().borrow().leader == leader {
         info!(leader = %node, "the controller's process ended: starting an election");
-        if let Err(why) = cluster.elect().await {
-            warn!(%why, "cannot start an election");
-        }
+        cluster.elect();
     }
 }
 
@@ -349,7 +351,7 @@ impl<C: Cluster> ControllerTerm<C> {
             if self.sealing.contains_key(&key) {
                 continue;
             }
-            let unsealed = Self::unsealed(metadata, key);
+            let unsealed = self.unsealed(metadata, key);
             if unsealed.is_empty() {
                 continue;
             }
@@ -364,14 +366,16 @@ impl<C: Cluster> ControllerTerm<C> {
         }
     }
 
-    fn unsealed(metadata: &Metadata, key: SealKey) -> Vec<UnsealedSegment> {
+    fn unsealed(&self, metadata: &Metadata, key: SealKey) -> Vec<UnsealedSegment> {
+        let traffic = self.state.partition_loads().traffic;
         let open = metadata.led_by(|other| other == key.leader);
         let open =
             open.filter(|(_, chain)| (chain.open().replicas.len() == 1) == key.has_single_replica);
         let open = open.filter(|(_, chain)| !metadata.is_left_to_its_node(chain));
         let unsealed_segment = |(id, chain): (TopicPartition, &Arc<walrus_metadata::Chain>)| {
             let topic = metadata.topic(id.topic)?;
-            Some(rolls::unsealed_segment(id, chain, topic))
+            let bytes_per_s = traffic.get(&id).copied().unwrap_or(0);
+            Some(rolls::unsealed_segment(id, chain, topic, bytes_per_s))
         };
         open.filter_map(unsealed_segment).collect()
     }
@@ -492,9 +496,7 @@ impl<C: Cluster> ControllerTerm<C> {
 /// Extends the time until which this broker is certainly the only controller.
 fn note_quorum<C: Cluster>(cluster: &C, state: &ControllerState, now: UptimeMs) {
     if let Some(age_ms) = cluster.quorum_age_ms() {
-        state.quorum_until(UptimeMs(
-            (now.0 + state.times.quorum_age_ms_max()).saturating_sub(age_ms),
-        ));
+        state.quorum_until(UptimeMs((now.0 + QUORUM_PROVES_MS).saturating_sub(age_ms)));
     }
 }
 

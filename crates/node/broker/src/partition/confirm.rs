@@ -8,10 +8,8 @@ use walrus_types::Offset;
 
 use super::{Partition, registry::Unavailable};
 
-/// Followers that do not answer are asked again after this.
+/// Followers that do not answer are asked again after this, and then after twice the time each.
 const PROBE_AGAIN: Duration = Duration::from_millis(50);
-/// Timeout of a confirmation: about one lease.
-const CONFIRM_MAX: Duration = Duration::from_secs(1);
 /// A read waits for its confirmation while the lease lasts. This is the longest lease.
 const READ_CONFIRM_MAX: Duration = Duration::from_secs(10);
 
@@ -30,18 +28,19 @@ impl Partition {
     /// share one message per follower.
     ///
     /// # Errors
-    /// [`Unavailable::NotLeader`], or [`Unavailable::NoLease`] after the timeout.
+    /// [`Unavailable::NotLeader`], or [`Unavailable::NoLease`] after the time of a lease.
     ///
     /// [`NodeLease::led_after`]: walrus_controller::liveness::NodeLease::led_after
     pub async fn confirm(self: &Arc<Self>) -> Result<(), Unavailable> {
-        self.wait_for(Witness::Replicas, self.context.clock.uptime(), CONFIRM_MAX).await
+        self.wait_for(Witness::Replicas, self.context.clock.uptime(), self.context.lease.ttl())
+            .await
     }
 
     /// Waits until it is certain that no other broker led the partition before `asked`, the arrival
     /// of a request. What the request reads here is then not stale.
     ///
-    /// The next heartbeat confirms all partitions at once. So a request can confirm thousands of
-    /// them one after the other, and only the first few send messages of their own.
+    /// The answer of a follower, or of the controller, confirms all partitions at once. So a request
+    /// can confirm thousands of them one after the other, and only the first few send messages.
     ///
     /// # Errors
     /// [`Unavailable::NotLeader`], or [`Unavailable::NoLease`] when the lease ends first.
@@ -145,7 +144,7 @@ impl Partition {
         let now = self.context.clock.uptime();
         let again_ms = u64::try_from(PROBE_AGAIN.as_millis()).unwrap_or(u64::MAX);
         let mut core = self.core.lock();
-        let waits = |at: UptimeMs| at > asked && now.since(at) < again_ms;
+        let waits = |at: UptimeMs| at > asked && now.since(at) < again_ms.max(at.since(asked));
         if core.probed_at.is_none_or(|at| !waits(at)) {
             core.probed_at = Some(now);
             drop(core);

@@ -1,13 +1,8 @@
 //! Passes events of the replication streams to the partitions that this broker leads, and closes
 //! these partitions when its broker epoch is fenced.
 
-use std::{
-    ops::Range,
-    sync::{Arc, Weak},
-    time::Duration,
-};
+use std::sync::{Arc, Weak};
 
-use tracing::{info, warn};
 use walrus_metadata::Metadata;
 use walrus_replication::{Refusal, ReplicaId, ReplicaSegment};
 use walrus_storage::segment::Segment;
@@ -16,7 +11,6 @@ use walrus_types::TopicPartition;
 use super::{Attempt, Partition};
 use crate::{
     broker::Broker,
-    nodes::is_alone,
     peer::{
         PeerIdentity,
         append::{AnswerMessage, AppendAnswer},
@@ -24,15 +18,6 @@ use crate::{
     },
     replica::OwnLeadership,
 };
-
-/// Interval of the probes while no controller answers.
-const PROBE_EVERY: Duration = Duration::from_millis(150);
-/// A controller without an answer for this time counts as silent.
-const SILENT_MS: u64 = 300;
-/// Voters flush before they answer, so there is no controller while most of their disks hang. If
-/// the disk of this broker hangs too, that is assumed to be the reason: nobody else leads, and
-/// clients wait here. A longer hang is a problem of this broker alone.
-const DISK_HANGS: Range<Duration> = Duration::from_millis(500)..Duration::from_secs(30);
 
 /// Passes events of followers and of the local replicas to the partitions that a broker leads.
 ///
@@ -79,6 +64,13 @@ impl FollowerEvents for LeaderEvents {
 
     fn answered(&self, from: PeerIdentity, answers: Vec<AnswerMessage>) {
         let Some(broker) = self.0.upgrade() else { return };
+        let accepted = answers.iter().filter_map(|message| match &message.answer {
+            AppendAnswer::Position(position) => Some(position.sent_at),
+            AppendAnswer::Refused { .. } => None,
+        });
+        if let Some(sent) = accepted.max() {
+            broker.lease.append_answered(from.node, sent);
+        }
         for AnswerMessage { partition, answer } in answers {
             let Some(partition) = broker.partitions().loaded(partition) else { continue };
             partition.answered(&from, &answer);
@@ -101,50 +93,6 @@ impl OwnLeadership for LeaderEvents {
             Some((partition.id(), replica, segment))
         });
         stopped.collect()
-    }
-}
-
-/// Whether this broker has lost contact with the cluster. Others may have fenced it, so what it
-/// knows about leaders may be old, and clients must not rely on it.
-pub fn is_cut_off(broker: &Broker) -> bool {
-    let since_contact_ms = broker.lease.since_contact_ms(broker.clock.uptime());
-    since_contact_ms >= broker.controller.times.cut_off_ms() && !is_alone(&broker.metadata())
-}
-
-/// While no controller answers, probes the followers of all led partitions: their answers then
-/// extend the leases, also of idle partitions (L6). Without any contact, fails waiting requests.
-pub async fn probe(broker: Arc<Broker>) {
-    let mut ticks = tokio::time::interval(PROBE_EVERY);
-    ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    let mut was_cut_off = false;
-    loop {
-        tokio::select! {
-            _ = ticks.tick() => {}
-            () = broker.draining() => return,
-        }
-        // A single broker sends no heartbeats, so its controller always seems silent. It has no
-        // followers to probe.
-        let is_single = is_alone(&broker.metadata());
-        if !is_single && broker.lease.since_extended_ms(broker.clock.uptime()) >= SILENT_MS {
-            broker.partitions().all().iter().for_each(Partition::probe);
-        }
-        let now = broker.clock.uptime();
-        // A single broker is always in contact with its cluster.
-        if is_single || DISK_HANGS.contains(&broker.flush_age()) {
-            broker.lease.contacted(now);
-        }
-        let cut_off = is_cut_off(&broker);
-        if cut_off {
-            broker.partitions().all().iter().for_each(|partition| partition.fail_waiting(now));
-        }
-        match (was_cut_off, cut_off) {
-            (false, true) => warn!(
-                "no contact with a controller: rejecting clients so that they look for another leader"
-            ),
-            (true, false) => info!("contact with the controller restored"),
-            _ => {}
-        }
-        was_cut_off = cut_off;
     }
 }
 

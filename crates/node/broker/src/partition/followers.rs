@@ -142,6 +142,15 @@ impl Partition {
         self.with_followers(|followers, now| followers.senders.probe(now, &mut followers.effects));
     }
 
+    /// The followers that [`Partition::probe`] would reach now.
+    pub(super) fn probed_nodes(&self) -> Vec<NodeId> {
+        let core = self.core.lock();
+        match &core.followers {
+            Some(followers) if core.closed.is_none() => followers.senders.probed().collect(),
+            Some(_) | None => Vec::new(),
+        }
+    }
+
     fn with_followers(self: &Arc<Self>, event: impl FnOnce(&mut Followers, UptimeMs)) {
         let mut core = self.core.lock();
         let now = self.context.clock.uptime();
@@ -161,8 +170,7 @@ impl Partition {
             return;
         }
         let epoch = core.leader.epoch();
-        let Core { leader, followers: Some(followers), lease, until_answered, .. } = &mut *core
-        else {
+        let Core { leader, followers: Some(followers), until_answered, .. } = &mut *core else {
             return;
         };
         let mut advance = Advance::default();
@@ -170,7 +178,6 @@ impl Partition {
             AppendAnswer::Position(position) => {
                 let member = ReplicaId { node: from.node, storage: from.storage };
                 if position.epoch == epoch {
-                    lease.append_answered(from.node, position.sent_at);
                     until_answered.wake();
                 }
                 followers.senders.answered(member, position, now, &mut followers.effects);

@@ -16,9 +16,9 @@ const LOOK_AGAIN: Duration = Duration::from_millis(10);
 /// Partitions that one check loads.
 const LOADS_MAX: usize = 256;
 
-/// Time until every broker knows that this one stops: one heartbeat to the controller, one reply,
-/// and some latency. Until then it may still get new partitions to lead.
-const LEAVING_HEARD_OF: Duration = Duration::from_millis(250);
+/// When every broker knows that this one stops, rolls that they have proposed before may still give
+/// it partitions to lead. This much of a lease is left for them to arrive.
+const LATE_ROLLS_PART: u32 = 10;
 
 /// Rolls every partition that this broker leads to another in-service replica, including those that
 /// it gets meanwhile. Takes `limit` at most. Partitions with a single replica stay.
@@ -35,11 +35,21 @@ pub async fn hand_over(broker: &Arc<Broker>, limit: Duration) {
     let _held = broker.hold_cursors().await;
     let mut handed = 0;
     let mut turn = 0;
+    let mut known_since: Option<Instant> = None;
     let left = loop {
-        let (left, begun) = roll_away(broker, &mut turn);
+        let lease = broker.lease.ttl();
+        // Without a controller nobody confirms it, but then no partition gets a new leader either.
+        if broker.controller.is_known_to_leave() || announced.elapsed() >= lease {
+            known_since.get_or_insert_with(Instant::now);
+        }
+        let gets_no_more =
+            known_since.is_some_and(|since| since.elapsed() >= lease / LATE_ROLLS_PART);
+        // In this order, so that a partition which a client loads in between is not missed.
+        let unused = load_unused(broker, began + limit).await;
+        let (loaded, begun) = roll_away(broker, &mut turn);
         handed += begun;
-        let left = left + load_unused(broker, began + limit).await;
-        if (left == 0 && announced.elapsed() >= LEAVING_HEARD_OF) || began.elapsed() >= limit {
+        let left = unused + loaded;
+        if (left == 0 && gets_no_more) || began.elapsed() >= limit {
             break left;
         }
         tokio::time::sleep(LOOK_AGAIN).await;

@@ -9,6 +9,7 @@ pub mod aborted;
 mod access;
 mod append;
 mod confirm;
+pub mod contact;
 mod cut;
 mod end;
 mod epochs;

@@ -14,7 +14,7 @@ use walrus_metadata::{Chain, Metadata};
 use walrus_replication::{Aborted, ReplicaId};
 use walrus_types::{NodeId, Offset, PartitionIndex, TopicPartition};
 
-use super::{EpochDeadline, Marks, Partition, follower_events::is_cut_off, registry::Unavailable};
+use super::{EpochDeadline, Marks, Partition, contact::is_cut_off, registry::Unavailable};
 use crate::{
     broker::{Broker, TopicView},
     replica::Follower,

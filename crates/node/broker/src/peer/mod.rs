@@ -25,6 +25,7 @@ pub(crate) mod hello;
 mod misdirected_clients;
 pub(crate) mod peers;
 pub mod replication_stream;
+mod round_trips;
 mod routes;
 pub mod server;
 mod tls;

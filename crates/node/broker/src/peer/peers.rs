@@ -22,6 +22,7 @@ use tokio::{
 };
 use tracing::debug;
 use walrus_admin_api::rack::Cause;
+use walrus_controller::liveness::DELAY_MAX_MS;
 use walrus_metadata::{FeatureLevel, Node};
 use walrus_raft::{CallError, Destination, Lane, Transport};
 use walrus_types::{BrokerEpoch, ClusterId, NodeId, StorageId};
@@ -30,6 +31,7 @@ pub(super) use self::connect::{ConnectError, Opened};
 use super::{
     frame::{self, INCOMING_BYTES_MAX, Incoming, Kind, Outgoing, QUEUE_MAX, Subject},
     hello::{HelloRefusal, PeerIdentity},
+    round_trips::RoundTrips,
     routes::Routes,
     tls::PeerTls,
 };
@@ -65,6 +67,7 @@ pub struct Peers {
     own: Weak<Self>,
     pub(crate) racks: RackCounters,
     pub(crate) routes: Routes,
+    pub round_trips: Arc<RoundTrips>,
 }
 
 /// A connection slot.
@@ -108,6 +111,7 @@ impl Peers {
             own: Weak::clone(own),
             racks: RackCounters::default(),
             routes: Routes::default(),
+            round_trips: Arc::default(),
         })
     }
 
@@ -151,8 +155,9 @@ impl Peers {
         self.me.subscribe()
     }
 
-    /// Sends a request to the broker at `host:port` and waits up to `limit` for the response. With
-    /// `expected`, only a broker with that disk gets it.
+    /// Sends a request to the broker at `host:port` and waits up to `limit` for the response, or
+    /// longer if the round trips to that broker are longer. With `expected`, only a broker with that
+    /// disk gets it.
     ///
     /// # Errors
     /// [`CallError`] tells whether the request may have been carried out.
@@ -210,15 +215,26 @@ impl Peers {
         };
         let body = body(live.peer);
         let request_bytes = body.len();
-        let answer = live.request(subject, body)?;
+        let node = live.peer.node;
+        let sent = Instant::now();
+        let mut answer = live.request(subject, body)?;
         count(request_bytes);
-        match timeout_at(until, answer.received).await {
+        let until = until.max(sent + self.round_trips.patience(node));
+        // Brokers compare their marks every few seconds, and answer from memory.
+        let is_measured = subject == Subject::History;
+        match timeout_at(until, &mut answer.received).await {
             Ok(Ok(bytes)) => {
                 count(bytes.len());
+                if is_measured {
+                    self.round_trips.answered(node, sent);
+                }
                 Ok((live.peer, bytes))
             }
             Ok(Err(_)) => Err(CallError::NoAnswer(format!("{host}:{port}: connection lost"))),
             Err(_) => {
+                if is_measured {
+                    tokio::spawn(measure_late(answer, node, sent, Arc::clone(&self.round_trips)));
+                }
                 Err(CallError::NoAnswer(format!("{host}:{port}: no response within {limit:?}")))
             }
         }
@@ -315,8 +331,7 @@ impl Peers {
                 |why: &dyn std::fmt::Display| CallError::NotSent(format!("{host}:{port}: {why}"));
             let peers = self.own.upgrade().ok_or_else(|| not_sent(&"this broker is stopping"))?;
             let at = host.to_owned();
-            // A heartbeat waits only 100 ms. A slower connection attempt continues in the
-            // background, for the next request.
+            // An attempt that outlasts its request continues in the background, for the next one.
             let connecting = tokio::spawn(async move {
                 let opened = match expected {
                     Some(storage) => peers.open_to(me, (&at, port), storage, lane).await?,
@@ -360,6 +375,19 @@ pub enum GreetError {
     /// The broker refused the connection.
     #[error("{0}")]
     SentAway(HelloRefusal),
+}
+
+/// An answer that comes after its timeout still shows how long the next request has to wait.
+async fn measure_late(
+    mut answer: Awaited,
+    node: NodeId,
+    sent: Instant,
+    round_trips: Arc<RoundTrips>,
+) {
+    let until = sent + Duration::from_millis(DELAY_MAX_MS);
+    if let Ok(Ok(_)) = timeout_at(until, &mut answer.received).await {
+        round_trips.answered(node, sent);
+    }
 }
 
 fn deliver(waiting: &Waiting, frame: Incoming) {

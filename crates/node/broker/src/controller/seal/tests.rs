@@ -28,7 +28,7 @@ fn killed(nodes: i32, partitions: usize) -> Arc<Fake> {
 fn begin(cluster: &Arc<Fake>) -> Seal<Fake> {
     let metadata = cluster.metadata();
     let unsealed_segment = |(id, chain): (_, &Arc<walrus_metadata::Chain>)| {
-        rolls::unsealed_segment(id, chain, metadata.topic(fake::partition(0).topic).unwrap())
+        rolls::unsealed_segment(id, chain, metadata.topic(fake::partition(0).topic).unwrap(), 0)
     };
     let unsealed = metadata.led_by(|leader| leader == LIFE).map(unsealed_segment).collect();
     let state = ControllerState::new(NodeId(2), Clock::start(), Times::default());

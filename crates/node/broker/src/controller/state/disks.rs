@@ -31,7 +31,7 @@ impl ControllerState {
     pub fn stuck_disk(&self, metadata: &Metadata, now: UptimeMs) -> Option<Fence> {
         let mut active = self.active.lock();
         let watch = match active.as_mut() {
-            Some(active) if now <= active.quorum_until => &mut active.watch,
+            Some(active) if now <= *active.quorum_until.borrow() => &mut active.watch,
             _ => return None,
         };
         let stuck = watch.stuck_disk(now)?;

@@ -56,7 +56,7 @@ impl ControllerState {
     ) -> Option<Fence> {
         let mut active = self.active.lock();
         let ActiveTerm { watch, reach, .. } =
-            active.as_mut().filter(|active| now <= active.quorum_until)?;
+            active.as_mut().filter(|active| now <= *active.quorum_until.borrow())?;
         let unconnected = &watch.last_beat(self.me)?.unreachable;
         let is_stranded =
             |node: &NodeId| unconnected.contains(node) && metadata.leases_of(*node) > 0;

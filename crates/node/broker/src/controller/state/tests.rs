@@ -64,17 +64,25 @@ fn who_is_no_controller_extends_nothing_and_says_so() {
     assert_eq!(state.heard(beat(2, 1), UptimeMs(1)).controller, None);
 }
 
-#[test]
-fn a_controller_that_may_have_a_successor_extends_nothing() {
-    let state = active_controller(&fake::cluster(3, 1));
-    // After a suspend, the heartbeat may be handled before the timer.
-    for (at, until, answer) in
-        [(200, 200, Answer::Extended), (201, 200, Answer::Withheld), (201, 300, Answer::Extended)]
-    {
-        state.quorum_until(UptimeMs(until));
-        let reply = state.heard(beat(2, 1), UptimeMs(at));
-        let is_controller = answer == Answer::Extended;
-        assert_eq!((reply.answer, reply.controller.is_some()), (answer, is_controller));
+#[tokio::test]
+async fn a_controller_that_may_have_a_successor_extends_a_lease_only_after_a_later_proof() {
+    let level = identity(2).level;
+    let request = beat(2, 1).encode(level);
+    let proves: fn(&ControllerState) = |state| state.quorum_until(UptimeMs(u64::MAX));
+    for (then, answer) in [(proves, Answer::Extended), (ControllerState::end, Answer::Withheld)] {
+        let state = active_controller(&fake::cluster(3, 1));
+        state.quorum_until(UptimeMs(0));
+        while state.clock.uptime() == UptimeMs(0) {
+            std::hint::spin_loop();
+        }
+        let mut reply = std::pin::pin!(state.heartbeat(identity(2), &request));
+        assert!(futures::FutureExt::now_or_never(&mut reply).is_none(), "it waits");
+        then(&state);
+        let reply = BeatReply::decode(&reply.await, level).unwrap();
+        assert_eq!(
+            (reply.answer, reply.controller.is_some()),
+            (answer, answer == Answer::Extended)
+        );
     }
 }
 
@@ -87,15 +95,15 @@ fn a_controller_without_contact_fences_no_broker_for_its_silence_in_that_time() 
         [],
         "without contact with a majority no broker is fenced"
     );
-    state.quorum_until(UptimeMs(10_000));
+    state.quorum_until(UptimeMs(20_000));
     assert_eq!(
-        state.tick(UptimeMs(5_050)),
+        state.tick(UptimeMs(9_050)),
         [],
         "after a break every broker has its full timeout again"
     );
-    assert_eq!(state.tick(UptimeMs(5_500)), []);
-    assert_eq!(state.tick(UptimeMs(6_000)), []);
-    assert_eq!(state.tick(UptimeMs(6_200)).len(), 3, "silent for a lease and a margin");
+    assert_eq!(state.tick(UptimeMs(9_500)), []);
+    assert_eq!(state.tick(UptimeMs(10_000)), []);
+    assert_eq!(state.tick(UptimeMs(10_200)).len(), 3, "silent for a lease and a margin");
 }
 
 #[test]
@@ -112,8 +120,8 @@ fn a_stopping_broker_is_reported_as_silent_and_keeps_its_lease() {
     assert!(silent.iter().all(|(node, _)| *node != NodeId(2)), "the reply has {silent:?}");
 }
 
-#[test]
-fn a_full_disk_and_the_controllers_clock_go_to_every_node_that_can_read_them() {
+#[tokio::test]
+async fn a_full_disk_and_the_controllers_clock_go_to_every_node_that_can_read_them() {
     let state = active_controller(&fake::cluster(3, 1));
     state.quorum_until(UptimeMs(u64::MAX));
     for (is_full, told) in [(true, vec![NodeId(2)]), (false, vec![])] {
@@ -121,9 +129,9 @@ fn a_full_disk_and_the_controllers_clock_go_to_every_node_that_can_read_them() {
         full.beat.disk_full = is_full;
         for from in [FeatureLevel::FIRST, FeatureLevel::NEWEST] {
             let full = full.encode(FeatureLevel::NEWEST);
-            state.heartbeat(identity(2), &full);
+            state.heartbeat(identity(2), &full).await;
             let to = PeerIdentity { level: from, ..identity(3) };
-            let reply = state.heartbeat(to, &beat(3, 1).encode(from));
+            let reply = state.heartbeat(to, &beat(3, 1).encode(from)).await;
             let reply = BeatReply::decode(&reply, from).unwrap();
             let reads = from == FeatureLevel::NEWEST;
             let expected = if reads { told.clone() } else { vec![] };
@@ -165,18 +173,18 @@ fn every_node_reports_lagging_replicas_until_their_leader_is_fenced() {
     }
 }
 
-#[test]
-fn nobody_beats_for_another_and_what_is_no_beat_extends_nothing() {
+#[tokio::test]
+async fn nobody_beats_for_another_and_what_is_no_beat_extends_nothing() {
     let state = active_controller(&fake::cluster(3, 1));
     state.quorum_until(UptimeMs(u64::MAX));
     let level = identity(1).level;
-    let answer = |from, bytes: &[u8]| {
-        let answer = state.heartbeat(identity(from), bytes);
+    let answer = async |from, bytes: &[u8]| {
+        let answer = state.heartbeat(identity(from), bytes).await;
         BeatReply::decode(&answer, level).unwrap().answer
     };
-    assert_eq!(answer(2, &beat(2, 1).encode(level)), Answer::Extended);
-    assert_eq!(answer(3, &beat(2, 1).encode(level)), Answer::Withheld);
-    assert_eq!(answer(2, b"beat"), Answer::Withheld);
+    assert_eq!(answer(2, &beat(2, 1).encode(level)).await, Answer::Extended);
+    assert_eq!(answer(3, &beat(2, 1).encode(level)).await, Answer::Withheld);
+    assert_eq!(answer(2, b"beat").await, Answer::Withheld);
 }
 
 #[test]

@@ -41,11 +41,14 @@ async fn settle(controller: &mut ControllerTerm<Fake>) {
     }
 }
 
-fn beat(controller: &ControllerTerm<Fake>, node: i32, broker_epoch: u64) -> Answer {
+fn beat_of(node: i32, broker_epoch: u64) -> BeatRequest {
     let beat =
         Heartbeat { broker_epoch: BrokerEpoch(broker_epoch), applied: 1, ..Heartbeat::default() };
-    let request = BeatRequest { node: NodeId(node), beat, lag: LagReport::default(), load: None };
-    controller.state.heard(request, controller.cluster.uptime()).answer
+    BeatRequest { node: NodeId(node), beat, lag: LagReport::default(), load: None }
+}
+
+fn beat(controller: &ControllerTerm<Fake>, node: i32, broker_epoch: u64) -> Answer {
+    controller.state.heard(beat_of(node, broker_epoch), controller.cluster.uptime()).answer
 }
 
 fn identity(node: i32, broker_epoch: u64) -> PeerIdentity {
@@ -252,12 +255,12 @@ async fn a_controller_that_hears_no_majority_extends_nothing_until_it_does() {
     let cluster = Fake::of(fake::cluster(3, 1));
     cluster.pass(1000);
     let mut controller = controller(&cluster);
-    for (age_ms, answer) in
-        [(100, Answer::Extended), (201, Answer::Withheld), (100, Answer::Extended)]
-    {
+    for (age_ms, is_proven) in [(100, true), (201, false), (100, true)] {
         cluster.log.lock().quorum_age_ms = age_ms;
         controller.tick();
-        assert_eq!(beat(&controller, 2, 1), answer);
+        let term = controller.state.heard(beat_of(2, 1), cluster.uptime()).term;
+        let proof = controller.state.was_only_controller(term, cluster.uptime());
+        assert_eq!(futures::FutureExt::now_or_never(proof), is_proven.then_some(true));
     }
 }
 

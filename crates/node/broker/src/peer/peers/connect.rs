@@ -14,10 +14,7 @@ use std::{
 
 use futures::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use parking_lot::Mutex;
-use tokio::{
-    sync::Semaphore,
-    time::{Instant, sleep, sleep_until, timeout, timeout_at},
-};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tracing::debug;
 use walrus_host::net::{CloseWatch, TcpStream};
 use walrus_metadata::{FeatureLevel, Node};
@@ -32,8 +29,10 @@ use crate::peer::{
     tls::PeerTls,
 };
 
-/// Timeout of a connection attempt.
+/// Timeout of a connection attempt, besides its round trips.
 const CONNECT_MAX: Duration = Duration::from_secs(2);
+/// One is for TCP, up to two are for TLS, and one is for the hello.
+const CONNECT_ROUND_TRIPS: u32 = 4;
 /// The name has this much time before other addresses are tried as well.
 const HEAD_START: Duration = Duration::from_millis(100);
 
@@ -99,7 +98,8 @@ pub(super) fn is_name(host: &str) -> bool {
 
 impl Peers {
     fn attempt(&self, me: PeerIdentity, lane: Lane) -> Attempt<'_> {
-        let until = Instant::now() + CONNECT_MAX;
+        let until =
+            Instant::now() + CONNECT_MAX + CONNECT_ROUND_TRIPS * self.round_trips.longest_dial();
         Attempt { peers: self, me, tls: self.tls.as_deref(), lane, until }
     }
 
@@ -184,8 +184,7 @@ impl Attempt<'_> {
     }
 
     async fn at(self, addresses: &[SocketAddr]) -> Result<Opened, ConnectError> {
-        let budget = Arc::clone(&self.peers.budget);
-        let connecting = Box::pin(connect(self.me, budget, self.tls, addresses, self.lane));
+        let connecting = Box::pin(connect(self, addresses));
         timeout_at(self.until, connecting).await.unwrap_or(Err(ConnectError::Late))
     }
 
@@ -257,15 +256,12 @@ impl Attempt<'_> {
     }
 }
 
-async fn connect(
-    me: PeerIdentity,
-    budget: Arc<Semaphore>,
-    tls: Option<&PeerTls>,
-    addresses: &[SocketAddr],
-    lane: Lane,
-) -> Result<Opened, ConnectError> {
+async fn connect(attempt: Attempt<'_>, addresses: &[SocketAddr]) -> Result<Opened, ConnectError> {
+    let Attempt { peers, me, tls, lane, .. } = attempt;
     let dial = || async move {
+        let began = Instant::now();
         let stream = walrus_tls::dial(addresses).await?;
+        peers.round_trips.dialled(began);
         frame::prepare(&stream)?;
         io::Result::Ok(stream)
     };
@@ -279,7 +275,7 @@ async fn connect(
     let hello = Hello { protocol: PROTOCOL, from: me, lane }.encode();
     let mut first = vec![Outgoing::new(Kind::Hello, 0, None, hello)];
     frame::write_frames(&mut half, &mut first, |_bytes| {}).await?;
-    let mut reader = PeerReader::new(read_half, budget);
+    let mut reader = PeerReader::new(read_half, Arc::clone(&peers.budget));
     let no_peer = |why: &dyn std::fmt::Display| ConnectError::NoPeer(why.to_string());
     let gone = || ConnectError::NoPeer("it closed the connection".into());
     let answer = reader.next().await.map_err(|why| {

@@ -52,7 +52,7 @@ async fn a_broker_that_cannot_copy_uncommitted_batches_to_the_next_segment_fence
         let store = &world.nodes[&2].store;
         let clock = Clock::start();
         let lease = Arc::new(Lease::new(LeaseTimes { ttl_ms: 600_000, ..LeaseTimes::default() }));
-        lease.beat_answered(1, clock.uptime(), Answer::Extended);
+        lease.beat_answered(1, clock.uptime(), Answer::Extended, clock.uptime());
         let partition = lead(store, &lease, clock);
         let batch = batch_of(0, 1, 1);
         let receipt = partition.append(Prepared::own(&batch), Acks::All, clock.uptime());

@@ -14,7 +14,7 @@ use std::{
 
 use tokio::time::Instant;
 use uuid::Uuid;
-use walrus_broker::partition::follower_events::is_cut_off;
+use walrus_broker::partition::contact::is_cut_off;
 use walrus_metadata::Metadata;
 use walrus_types::TopicId;
 use walrus_wire::kafka_protocol::{
