@@ -18,6 +18,7 @@
 
 mod bucket;
 mod c_library;
+mod cpu;
 mod disks;
 mod host;
 mod machine;
@@ -29,6 +30,7 @@ mod threads;
 mod timeline;
 mod world;
 
+pub use cpu::CPU_PERIOD;
 pub use bucket::{Bucket, BucketFaults};
 pub use disks::{Drive, DriveFaults, Snapshot};
 pub use machine::Machine;

@@ -90,6 +90,22 @@ impl Process {
         self.world().threads.add(owner)
     }
 
+    /// The work that it has done: its wake-ups and the bytes that it has sent, as `cpu.rs` counts them.
+    pub fn work(&self) -> u64 {
+        self.world().threads.plan(|schedule| schedule.cpu(self.id()).work())
+    }
+
+    /// Lets it do only so much work in each [`CPU_PERIOD`](crate::CPU_PERIOD).
+    pub fn limit_work(&self, each_period: Option<u64>) {
+        let now = self.world().now();
+        self.world().threads.plan(|schedule| schedule.cpu(self.id()).limit(each_period, now));
+    }
+
+    pub(crate) fn count_sent(&self, bytes: usize) {
+        let work = u64::try_from(bytes).unwrap_or(u64::MAX);
+        self.world().threads.plan(|schedule| schedule.cpu(self.id()).charge(work));
+    }
+
     /// As SIGKILL: no thread runs again, and the machine closes the sockets.
     pub fn kill(&self) {
         self.end(Self::KILLED);

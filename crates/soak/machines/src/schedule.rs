@@ -8,6 +8,8 @@ use std::{
 
 use walrus_types::chance::Chance;
 
+use crate::cpu::{Cpu, WAKE_UP_WORK};
+
 /// A thread that is woken runs after a time in this range, in microseconds.
 const WAKE_MICROS: (u64, u64) = (5, 60);
 /// One in this many threads that wake another one loses its processor.
@@ -53,6 +55,7 @@ struct Process {
     threads_started: usize,
     /// The threads that became due during a pause.
     overdue: Vec<ThreadId>,
+    cpu: Cpu,
 }
 
 /// One thread of each process of a machine often loses its processor for long, while the others run.
@@ -100,8 +103,13 @@ impl Schedule {
             state: ProcessState::Running,
             threads_started: 0,
             overdue: Vec::new(),
+            cpu: Cpu::default(),
         });
         ProcessId(self.processes.len() - 1)
+    }
+
+    pub(crate) fn cpu(&mut self, id: ProcessId) -> &mut Cpu {
+        &mut self.processes[id.0].cpu
     }
 
     /// The thread is not due yet.
@@ -241,6 +249,11 @@ impl Schedule {
             match process.state {
                 ProcessState::Running => {
                     self.now = turn.at;
+                    if let Some(until) = process.cpu.stopped_until(turn.at) {
+                        self.run_by(id, until);
+                        continue;
+                    }
+                    process.cpu.charge(WAKE_UP_WORK);
                     return Some(id);
                 }
                 ProcessState::Paused => process.overdue.push(id),

@@ -179,11 +179,13 @@ impl Connection for Stream {
         context: &mut Context<'_>,
         pieces: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        self.world.network.with(|tcp| {
-            let written = std::task::ready!(tcp.poll_write(self.id, pieces, context.waker()))?;
-            self.world.timeline.trace(&written);
-            Poll::Ready(Ok(written.len()))
-        })
+        let written = self.world.network.with(|tcp| tcp.poll_write(self.id, pieces, context.waker()));
+        let written = std::task::ready!(written)?;
+        self.world.timeline.trace(&written);
+        if let Some(process) = Process::current() {
+            process.count_sent(written.len());
+        }
+        Poll::Ready(Ok(written.len()))
     }
 
     fn shut_down(&self) {

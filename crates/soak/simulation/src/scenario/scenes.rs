@@ -72,6 +72,11 @@ pub(crate) enum Scene {
         script: Script,
         second_cut_ms: u64,
     },
+    /// All three nodes are slow, or short of CPU time.
+    Overload {
+        script: Script,
+        strain: Strain,
+    },
     /// A node catches up with more metadata than the ring of its log holds.
     GrowMetadata {
         seed: u64,
@@ -98,6 +103,16 @@ pub(crate) struct Script {
     /// So much is written just before a loss. Its repair takes a second for each MiB.
     #[serde(default)]
     pub(crate) ballast_mib: u8,
+}
+
+/// What makes the nodes of a cluster slow.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "by", rename_all = "kebab-case", rename_all_fields = "kebab-case")]
+pub(crate) enum Strain {
+    /// Each round trip between two nodes and each flush takes this long, and the controller dies.
+    Delays { round_trip_ms: u64, flush_ms: u64 },
+    /// Each node may do `headroom` times the work that it does at rest, and then all of them pause.
+    CpuLimit { headroom: u64, pause_ms: u64 },
 }
 
 /// How a topic keeps its records.

@@ -15,6 +15,7 @@
 //! | `losses.rs` | lost nodes and disks |
 //! | `damage/` | damaged, missing and older files |
 //! | `deposed.rs` | a leader that is replaced while its lease lasts |
+//! | `overload.rs` | slow links, slow flushes and a CPU limit |
 //! | `retention.rs` | retention, DeleteRecords, and a new topic with an old name |
 //! | `growth.rs` | large metadata |
 //! | `links/` | mirrors, promotions and failovers between two clusters |
@@ -27,6 +28,7 @@ mod ledger;
 mod links;
 mod losses;
 mod objects;
+mod overload;
 mod retention;
 mod site;
 mod takeover;
@@ -81,6 +83,9 @@ impl Scene {
             }
             Self::DeposedLeader { script, second_cut_ms } => {
                 deposed::play(run, act, script, *second_cut_ms).boxed_local()
+            }
+            Self::Overload { script, strain } => {
+                overload::play(run, act, script, *strain).boxed_local()
             }
             Self::GrowMetadata { seed, newcomer } => {
                 growth::catch_up(run, act, *seed, *newcomer).boxed_local()

@@ -5,7 +5,7 @@ use walrus_types::chance::Chance;
 use super::{dice::Dice, links};
 use crate::scenario::{
     Scenario,
-    scenes::{Damage, Harm, Keeping, Limit, Newcomer, ObjectKind, Scene, Script},
+    scenes::{Damage, Harm, Keeping, Limit, Newcomer, ObjectKind, Scene, Script, Strain},
 };
 
 type Draw = fn(&mut Dice<'_>) -> Scene;
@@ -59,7 +59,7 @@ const WITH_A_SMALL_RING: &[Draw] = &[|dice| Scene::GrowMetadata {
 }];
 
 impl Scene {
-    /// The last two scenes have their own numbers, so they change no other event of a seed.
+    /// The last three scenes have their own numbers, so they change no other event of a seed.
     pub(super) fn draw_some(random: &mut Chance, scenario: &Scenario) -> Vec<Self> {
         let mut scenes = Self::draw_cuts_or_link(random, scenario);
         let random = &mut Chance::seeded(Chance::seeded(scenario.seed ^ RETENTION_STREAM).draw());
@@ -68,6 +68,8 @@ impl Scene {
         } else if random.one_in(12) {
             let script = script(&mut Dice { random, scenario }, &[3], &[Keeping::Plain]);
             scenes.push(Self::DeposedLeader { script, second_cut_ms: random.between(1500, 2900) });
+        } else if random.one_in(8) {
+            scenes.push(overload(&mut Dice { random, scenario }));
         }
         scenes
     }
@@ -97,6 +99,18 @@ impl Scene {
         }
         scenes
     }
+}
+
+fn overload(dice: &mut Dice<'_>) -> Scene {
+    let mut script = script(dice, &[3], &[Keeping::Plain]);
+    let strain = if dice.random.one_in(3) {
+        script.partitions = u8::MAX;
+        Strain::CpuLimit { headroom: dice.pick(&[3, 5]), pause_ms: dice.random.between(500, 3000) }
+    } else {
+        let round_trip_ms = dice.pick(&[0, 120, 400, 1000]);
+        Strain::Delays { round_trip_ms, flush_ms: dice.pick(&[0, 250, 600, 1000]) }
+    };
+    Scene::Overload { script, strain }
 }
 
 fn script(dice: &mut Dice<'_>, replicas: &[u8], keepings: &[Keeping]) -> Script {
