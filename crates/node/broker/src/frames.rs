@@ -1,20 +1,19 @@
 //! Splits a client's byte stream into length-prefixed frames.
 //!
 //! Memory follows the bytes that arrived, not the length that was claimed: the buffer doubles as
-//! bytes arrive, or grows at once to the size of the previous frame. What exceeds a small allowance
-//! is charged to the broker's request budget.
+//! bytes arrive, or grows at once to the size of the previous frame. A frame that exceeds a small
+//! allowance reserves its whole length in a pool, so that half-read frames never wait for each other.
 
 use std::{io, mem, sync::Arc, time::Duration};
 
 use bytes::{Buf as _, Bytes, BytesMut};
-use tokio::{
-    io::AsyncReadExt as _,
-    sync::{OwnedSemaphorePermit, Semaphore},
-};
+use tokio::io::AsyncReadExt as _;
 use walrus_tls::ReadHalf;
 use walrus_wire::frame::{LENGTH_BYTES, Measure, room};
 
-/// Memory per connection that is not charged to the budget.
+use crate::pool::{Charge, Holder};
+
+/// Memory per connection that is not charged to the pool.
 const FREE_BYTES: usize = 64 << 10;
 const BUFFER_BYTES: usize = 8 << 10;
 /// As many as a producer has in flight.
@@ -23,7 +22,7 @@ const FRAMES_PER_READ: usize = 5;
 const GROWTH_BYTES_MAX: usize = 1 << 20;
 /// A frame of this size gets a buffer of its own, so that its batch is never copied.
 const OWNED_BYTES_MIN: usize = 32 << 10;
-/// A frame that has begun must make progress: a client may not hold its part of the budget for
+/// A frame that has begun must make progress: a client may not hold its part of the pool for
 /// ever.
 const FRAME_STALL_MAX: Duration = Duration::from_secs(30);
 /// The longest wait for a large piece of a frame. After it any byte counts as progress.
@@ -51,6 +50,9 @@ pub enum FrameError {
     /// A frame made no progress.
     #[error("request stalled: no data for {0:?} in the middle of it")]
     Stalled(Duration),
+    /// The pool had no room for a frame.
+    #[error("no memory for its request within {0:?}")]
+    NoMemory(Duration),
 }
 
 impl FrameError {
@@ -60,13 +62,13 @@ impl FrameError {
     }
 }
 
-/// A frame with its share of the request budget, which is returned on drop.
+/// A frame with its share of the pool, which is returned on drop.
 #[derive(Debug)]
 pub struct Frame {
     /// Without the length prefix.
     pub bytes: Bytes,
     /// Held while the frame's memory is in use.
-    pub charge: Option<OwnedSemaphorePermit>,
+    pub charge: Option<Charge>,
 }
 
 /// The receiving side of a connection.
@@ -77,15 +79,15 @@ pub struct FrameReader {
     /// The size of the last frame. A frame of that size gets its buffer at once instead of being
     /// copied while the buffer grows.
     last_bytes: usize,
-    budget: Arc<Semaphore>,
+    memory: Arc<Holder>,
     idle_max: Duration,
 }
 
 impl FrameReader {
-    /// `budget` limits the bytes that all requests hold together.
-    pub fn new(half: impl Into<ReadHalf>, budget: Arc<Semaphore>, idle_max: Duration) -> Self {
+    /// `memory` limits the bytes that all requests hold together.
+    pub fn new(half: impl Into<ReadHalf>, memory: Arc<Holder>, idle_max: Duration) -> Self {
         let half = half.into();
-        Self { half, buffer: BytesMut::new(), last_bytes: 0, budget, idle_max }
+        Self { half, buffer: BytesMut::new(), last_bytes: 0, memory, idle_max }
     }
 
     /// Waits for `count` bytes and returns them without consuming them. Returns fewer when the
@@ -110,7 +112,7 @@ impl FrameReader {
         &mut self,
         measure: impl Fn(&[u8]) -> Result<Measure, FrameError>,
     ) -> Result<Option<Frame>, FrameError> {
-        let mut charge: Option<OwnedSemaphorePermit> = None;
+        let mut charge: Option<Charge> = None;
         let need = loop {
             let need = match measure(&self.buffer)? {
                 Measure::Frame(need) => break need,
@@ -122,10 +124,16 @@ impl FrameReader {
             }
         };
         while self.buffer.len() < need {
-            let missing = need - self.buffer.len();
-            if !self.read_more(missing, &mut charge).await? {
+            let have = self.buffer.len();
+            if !self.read_more(need - have, &mut charge).await? {
                 return Err(FrameError::Cut { have: self.buffer.len(), need });
             }
+            if charge.is_some() {
+                self.memory.waits_for_peer(self.buffer.len() - have);
+            }
+        }
+        if charge.is_some() {
+            self.memory.peer_is_done();
         }
         self.last_bytes = need;
         let mut frame = if self.buffer.len() == need && need >= OWNED_BYTES_MIN {
@@ -157,7 +165,7 @@ impl FrameReader {
     async fn read_more(
         &mut self,
         missing: usize,
-        charge: &mut Option<OwnedSemaphorePermit>,
+        charge: &mut Option<Charge>,
     ) -> Result<bool, FrameError> {
         // Frames that share a buffer come several at a time, and one read should take them.
         let shared = if self.last_bytes < OWNED_BYTES_MIN { self.last_bytes } else { 0 };
@@ -170,20 +178,12 @@ impl FrameReader {
             let growth = growth
                 .max(BUFFER_BYTES)
                 .max((FRAMES_PER_READ * shared).min(FREE_BYTES).saturating_sub(have));
-            let after = self.buffer.len() + growth;
-            let held = charge.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
-            if after > FREE_BYTES + held {
-                let more = u32::try_from(after - FREE_BYTES - held).unwrap_or(u32::MAX);
-                let permit = Arc::clone(&self.budget).acquire_many_owned(more);
-                // Half-read frames that wait for each other's budget must not wait for ever.
-                let permit = tokio::time::timeout(FRAME_STALL_MAX, permit)
-                    .await
-                    .map_err(|_elapsed| FrameError::Stalled(FRAME_STALL_MAX))?
-                    .map_err(|_closed| io::Error::from(io::ErrorKind::ConnectionAborted))?;
-                match charge {
-                    Some(held) => held.merge(permit),
-                    None => *charge = Some(permit),
-                }
+            if charge.is_none() && have + growth.min(missing) > FREE_BYTES {
+                let reserved =
+                    tokio::time::timeout(FRAME_STALL_MAX, self.memory.reserve(have + missing));
+                *charge =
+                    Some(reserved.await.map_err(|_elapsed| FrameError::NoMemory(FRAME_STALL_MAX))?);
+                self.memory.waits_for_peer(0);
             }
             self.buffer.reserve(growth);
         }
@@ -217,7 +217,11 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let (half, _write) = listener.accept().await.unwrap().0.into_split();
-        let mut reader = FrameReader::new(half, Arc::new(Semaphore::new(1 << 20)), FRAME_STALL_MAX);
+        let mut reader = FrameReader::new(
+            half,
+            Holder::new(&crate::pool::Pool::new(1 << 20), 1),
+            FRAME_STALL_MAX,
+        );
         let mut charge = None;
         let (read, sent) =
             tokio::join!(biased; reader.read_more(1 << 20, &mut charge), client.write_all(b"slow"));

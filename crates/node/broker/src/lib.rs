@@ -46,6 +46,7 @@ pub mod own_flush;
 pub mod partition;
 pub mod peer;
 pub mod peer_node;
+pub mod pool;
 pub mod quarantine;
 pub mod rack_counters;
 pub mod replica;

@@ -12,7 +12,7 @@ use std::{
 use bytes::{Buf as _, BufMut as _, Bytes};
 use tokio::{
     io::{AsyncWrite as _, AsyncWriteExt as _},
-    sync::{OwnedSemaphorePermit, Semaphore, mpsc},
+    sync::mpsc,
 };
 use walrus_host::net::TcpStream;
 use walrus_raft::Lane;
@@ -21,6 +21,7 @@ use walrus_types::limits::BATCH_BYTES_MAX;
 use walrus_wire::frame::{LENGTH_BYTES, Measure};
 
 use crate::frames::{Frame, FrameError, FrameReader};
+use crate::pool::{Charge, Holder, Pool};
 
 /// The largest frame: a snapshot of the largest metadata.
 pub(crate) const FRAME_BYTES_MAX: usize = 256 << 20;
@@ -152,7 +153,7 @@ pub(crate) struct Incoming {
     pub subject: u8,
     pub body: Bytes,
     /// The frame's share of [`INCOMING_BYTES_MAX`], held as long as the body.
-    pub charge: Option<OwnedSemaphorePermit>,
+    pub charge: Option<Charge>,
 }
 
 /// A frame to send. The header is encoded in place, the body is shared.
@@ -236,8 +237,9 @@ pub(crate) struct PeerReader {
 impl PeerReader {
     /// Starts with the limit for handshake frames. All connections share `budget`: see
     /// [`INCOMING_BYTES_MAX`].
-    pub(crate) fn new(half: impl Into<ReadHalf>, budget: Arc<Semaphore>) -> Self {
-        let frames = FrameReader::new(half, budget, SILENCE_MAX);
+    pub(crate) fn new(half: impl Into<ReadHalf>, budget: &Arc<Pool>) -> Self {
+        // Brokers take their turns as one client.
+        let frames = FrameReader::new(half, Holder::new(budget, 0), SILENCE_MAX);
         Self { frames, bytes_max: GREETING_BYTES_MAX }
     }
 

@@ -16,7 +16,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::{
-    sync::{Mutex as AsyncMutex, Semaphore, mpsc, oneshot, watch},
+    sync::{Mutex as AsyncMutex, mpsc, oneshot, watch},
     task::AbortHandle,
     time::{Instant, timeout_at},
 };
@@ -35,7 +35,10 @@ use super::{
     routes::Routes,
     tls::PeerTls,
 };
-use crate::rack_counters::{RackCounters, SharedLocality};
+use crate::{
+    pool::Pool,
+    rack_counters::{RackCounters, SharedLocality},
+};
 
 /// Connections to other brokers; a cluster needs far fewer.
 const CONNECTIONS_MAX: usize = 4096;
@@ -55,7 +58,7 @@ pub struct Peers {
     /// The identity of this broker. Its cluster is added when it joins one.
     me: watch::Sender<PeerIdentity>,
     /// Memory for responses until they are delivered.
-    budget: Arc<Semaphore>,
+    budget: Arc<Pool>,
     slots: Mutex<HashMap<SlotKey, Arc<Slot>>>,
     /// The feature level that other brokers must support.
     needs: AtomicU16,
@@ -100,7 +103,7 @@ impl Peers {
     }
 
     pub fn with_tls(me: PeerIdentity, tls: Option<Arc<PeerTls>>) -> Arc<Self> {
-        let budget = Arc::new(Semaphore::new(INCOMING_BYTES_MAX));
+        let budget = Pool::new(INCOMING_BYTES_MAX);
         Arc::new_cyclic(|own| Self {
             me: watch::Sender::new(me),
             budget,

@@ -49,6 +49,14 @@ impl RoundTrips {
         Duration::from_millis(patience_ms.unwrap_or(0))
     }
 
+    /// The broker whose answers have lately taken longest, and that time.
+    pub fn slowest(&self) -> Option<(NodeId, Duration)> {
+        let now = self.now();
+        let of_brokers = self.of_brokers.lock();
+        let longest = of_brokers.iter().map(|(node, delays)| (*node, delays.longest_ms(now)));
+        longest.max_by_key(|(_, ms)| *ms).map(|(node, ms)| (node, Duration::from_millis(ms)))
+    }
+
     /// The longest recent time that a host has taken to accept a connection.
     pub(super) fn longest_dial(&self) -> Duration {
         Duration::from_millis(self.of_dials.lock().longest_ms(self.now()))

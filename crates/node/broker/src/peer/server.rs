@@ -31,7 +31,7 @@ use super::{
     misdirected_clients::{FIRST_BYTES, MisdirectedClients},
     tls::PeerTls,
 };
-use crate::{own_flush::with_own_flush, tasks::Tasks};
+use crate::{own_flush::with_own_flush, pool::Pool, tasks::Tasks};
 
 /// Connections from other brokers; each opens one for each lane, and up to eight for appends.
 const CONNECTIONS_MAX: usize = 4096;
@@ -175,7 +175,7 @@ async fn accept_all(
     tasks: Tasks,
 ) {
     let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-    let budget = Arc::new(Semaphore::new(INCOMING_BYTES_MAX));
+    let budget = Pool::new(INCOMING_BYTES_MAX);
     let misdirected = Arc::new(MisdirectedClients::default());
     loop {
         let place = Arc::clone(&places).acquire_owned().await;
@@ -236,10 +236,10 @@ async fn serve(
     stream: Stream,
     address: SocketAddr,
     handler: Arc<dyn PeerHandler>,
-    budget: Arc<Semaphore>,
+    budget: Arc<Pool>,
 ) {
     let (read_half, write_half) = stream.into_split();
-    let mut reader = PeerReader::new(read_half, budget);
+    let mut reader = PeerReader::new(read_half, &budget);
     let (queue, frames) = mpsc::channel(QUEUE_MAX);
     let back = ReplySender::default();
     // In a set, so that it is aborted together with this task.

@@ -8,7 +8,7 @@ use std::{
     io,
     net::{IpAddr, SocketAddr},
     pin::pin,
-    sync::{Arc, atomic::Ordering},
+    sync::atomic::Ordering,
     time::Duration,
 };
 
@@ -275,7 +275,7 @@ async fn connect(attempt: Attempt<'_>, addresses: &[SocketAddr]) -> Result<Opene
     let hello = Hello { protocol: PROTOCOL, from: me, lane }.encode();
     let mut first = vec![Outgoing::new(Kind::Hello, 0, None, hello)];
     frame::write_frames(&mut half, &mut first, |_bytes| {}).await?;
-    let mut reader = PeerReader::new(read_half, Arc::clone(&peers.budget));
+    let mut reader = PeerReader::new(read_half, &peers.budget);
     let no_peer = |why: &dyn std::fmt::Display| ConnectError::NoPeer(why.to_string());
     let gone = || ConnectError::NoPeer("it closed the connection".into());
     let answer = reader.next().await.map_err(|why| {

@@ -7,10 +7,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
-use tokio::{
-    sync::{Semaphore, mpsc},
-    time::timeout,
-};
+use tokio::{sync::mpsc, time::timeout};
 use uuid::Uuid;
 use walrus_host::net::TcpListener;
 use walrus_replication::{Append, Position, UptimeMs};
@@ -258,7 +255,7 @@ async fn soon<T>(what: impl Future<Output = T>) -> T {
 async fn mute(listener: &TcpListener) -> (PeerReader, WriteHalf) {
     let (stream, _) = listener.accept().await.unwrap();
     let (read_half, half) = stream.into_split();
-    let mut reader = PeerReader::new(read_half, Arc::new(Semaphore::new(INCOMING_BYTES_MAX)));
+    let mut reader = PeerReader::new(read_half, &crate::pool::Pool::new(INCOMING_BYTES_MAX));
     let greeting = reader.next().await.unwrap().unwrap();
     assert_eq!(Hello::decode(&greeting.body).unwrap().lane, Lane::Append);
     let welcome = hello::encode_welcome(&Ok(identity(MEMBER)));
