@@ -39,6 +39,8 @@ use crate::{
 #[derive(Debug)]
 pub struct Coordinator {
     limits: GroupLimits,
+    /// The node has no memory for further groups.
+    is_short_of_memory: bool,
     topics: Box<dyn Topics>,
     groups: BTreeMap<String, Group>,
     /// When to call [`Group::tick`] for each group: no later than its deadline.
@@ -63,6 +65,7 @@ impl Coordinator {
         let in_flight = InFlight::default();
         let mut coordinator = Self {
             limits,
+            is_short_of_memory: false,
             topics: Box::new(()),
             groups,
             timers,
@@ -80,6 +83,17 @@ impl Coordinator {
     /// Sets where the coordinator looks up the topics whose partitions it assigns.
     pub fn set_topics(&mut self, topics: Box<dyn Topics>) {
         self.topics = topics;
+    }
+
+    /// While this is set, new groups are rejected.
+    pub const fn set_short_of_memory(&mut self, is_short: bool) {
+        self.is_short_of_memory = is_short;
+    }
+
+    /// The offsets and queues of all groups.
+    #[must_use]
+    pub const fn offset_count(&self) -> usize {
+        self.offsets
     }
 
     /// Applies changed settings.
@@ -176,6 +190,9 @@ impl Coordinator {
     fn make(&mut self, id: &str, at: At) -> Result<(), GroupError> {
         if self.groups.len() >= GROUPS_MAX {
             return Err(GroupError::TooManyGroups);
+        }
+        if self.is_short_of_memory {
+            return Err(GroupError::NoMemory);
         }
         self.groups.insert(id.to_owned(), Group::new(id, at.wall));
         Ok(())

@@ -14,6 +14,8 @@ use crate::table::{Applied, Entity, Kind, Rate};
 pub const METERS_MAX: usize = 100_000;
 /// The greatest debt. What a client has used beyond it is forgotten, as in Kafka after its windows.
 const DEBT_MS_MAX: f64 = 15_000.0;
+/// Beyond this debt the next request would be forgotten in part.
+const OVERDRAWN_MS: f64 = DEBT_MS_MAX - 1_000.0;
 /// The longest pause for `request_percentage`: one of Kafka's windows. One slow request must not
 /// make a consumer miss its heartbeats.
 const REQUESTS_WAIT_MS_MAX: f64 = 1_000.0;
@@ -61,6 +63,19 @@ impl Meters {
         let wait_ms = (meter.paid_at_ms - now_ms).clamp(0.0, wait_ms_max);
         Duration::try_from_secs_f64(wait_ms / 1_000.0).unwrap_or_default()
     }
+
+    /// Whether the client owes more than the pause of one connection pays off. Its further
+    /// connections then have to wait too, or they would get past the quota together.
+    #[must_use]
+    pub fn is_overdrawn(&self, applied: &Applied, now: UptimeMs) -> bool {
+        let Some(meter) = self.meters.get(&(applied.kind, applied.shared_by.clone())) else {
+            return false;
+        };
+        let debt_ms = meter.paid_at_ms - now.0 as f64;
+        let is_timed = applied.kind == Kind::Requests;
+        let debt_ms_max = if is_timed { REQUESTS_WAIT_MS_MAX } else { OVERDRAWN_MS };
+        meter.rate == applied.rate && debt_ms > debt_ms_max
+    }
 }
 
 #[cfg(test)]
@@ -88,6 +103,16 @@ mod tests {
             let wait = meters.charge(of(user, rate), bytes, UptimeMs(at_ms));
             assert_eq!(wait.as_millis(), expected_ms, "{user} at {at_ms}");
         }
+    }
+
+    #[test]
+    fn a_debt_that_one_pause_does_not_pay_off_stops_all_connections() {
+        let quota = Applied { kind: Kind::Requests, ..of("a", 10.0) };
+        let mut meters = Meters::default();
+        meters.charge(quota.clone(), 40.0, UptimeMs(5_000));
+        assert!(meters.is_overdrawn(&quota, UptimeMs(6_999)));
+        assert!(!meters.is_overdrawn(&quota, UptimeMs(7_000)));
+        assert!(!meters.is_overdrawn(&of("b", 10.0), UptimeMs(5_000)));
     }
 
     #[test]

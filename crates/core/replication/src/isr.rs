@@ -193,6 +193,12 @@ pub struct Shown {
 }
 
 impl Shown {
+    /// The version of the list: the same one has the same replicas.
+    #[must_use]
+    pub const fn edition(&self) -> Edition {
+        self.edition
+    }
+
     /// Applies the controller's response.
     pub fn apply(&mut self, published: &Published) {
         let Some(list) = &published.list else { return };

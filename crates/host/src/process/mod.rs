@@ -4,10 +4,12 @@
 //! and then a seed would not repeat its run.
 
 mod facts;
+mod pressure;
 mod signals;
 mod surroundings;
 
 pub use facts::{ProcessFacts, raise_open_files};
+pub use pressure::{CpuPeriods, anonymous_bytes, cpu_periods};
 pub use signals::{Hangup, Signal, hangup};
 pub use surroundings::{
     add_niceness, boot_id, control_groups, cores, exit, host_name, id, is_terminal,

@@ -1,0 +1,114 @@
+//! The memory budget of a node: what the state that clients create may take, and which kind of it
+//! the node rejects near the end.
+//!
+//! State is charged by its count, at the costs that `docs/sizing.md` lists. The memory that the
+//! process really has is a second limit, for whatever these costs miss.
+
+/// The program, its threads and the free memory that the allocator keeps: so much, and a part of
+/// the budget.
+const PROGRAM_BYTES: u64 = 16 << 20;
+const PROGRAM_PART: u64 = 16;
+/// Clients always get this part of the budget, and each kind of their state this part of that.
+const LEAST_PART: u64 = 8;
+/// The process is short of memory from this share of its budget on, whatever the counts say.
+const MEASURED_PERCENT_MAX: u64 = 85;
+
+/// The metadata of a partition of the cluster, which every node has.
+pub const PARTITION_BYTES: u64 = 1 << 10;
+/// An open segment that the node stores, once a client has used its partition.
+pub const REPLICA_BYTES: u64 = 3 << 10;
+pub const CONNECTION_BYTES: u64 = 24 << 10;
+/// What TLS adds to a connection.
+pub const ENCRYPTION_BYTES: u64 = 16 << 10;
+pub const GROUP_BYTES: u64 = 2 << 10;
+pub const OFFSET_BYTES: u64 = 200;
+/// A producer id in one replica of one partition.
+pub const PRODUCER_BYTES: u64 = 200;
+pub const TRANSACTIONAL_ID_BYTES: u64 = 500;
+/// A partition in a fetch session.
+pub const SESSION_PARTITION_BYTES: u64 = 200;
+
+/// What clients can create without a bound of their own.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum State {
+    Connections,
+    Groups,
+    Producers,
+    Sessions,
+}
+
+impl State {
+    pub const ALL: [Self; 4] = [Self::Connections, Self::Groups, Self::Producers, Self::Sessions];
+}
+
+/// All values are bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Budget {
+    /// The limit of the control group, or else the memory of the machine.
+    pub total: u64,
+    /// The most that records, requests and responses may take.
+    pub buffers: u64,
+    pub partitions: u64,
+    /// In the order of [`State::ALL`].
+    pub states: [u64; State::ALL.len()],
+    /// What the process really has, if the system says so.
+    pub measured: Option<u64>,
+}
+
+impl Budget {
+    /// What the state of clients may take.
+    #[must_use]
+    pub fn room(&self) -> u64 {
+        let program = PROGRAM_BYTES + self.total / PROGRAM_PART;
+        let left = self.total.saturating_sub(program + self.buffers + self.partitions);
+        left.max(self.total / LEAST_PART)
+    }
+
+    /// Whether the node rejects more of this kind. A kind that takes little is never rejected, so a
+    /// flood of groups keeps no client from connecting.
+    #[must_use]
+    pub fn rejects(&self, state: State) -> bool {
+        let room = self.room();
+        let is_used_up = self.states.iter().sum::<u64>() >= room;
+        let is_near_limit =
+            self.measured.is_some_and(|bytes| bytes >= self.total / 100 * MEASURED_PERCENT_MAX);
+        (is_used_up || is_near_limit) && self.states[state as usize] > room / LEAST_PART
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MIB: u64 = 1 << 20;
+
+    fn small(states_mib: [u64; 4]) -> Budget {
+        let states = states_mib.map(|mib| mib * MIB);
+        Budget { total: 256 * MIB, buffers: 144 * MIB, states, ..Budget::default() }
+    }
+
+    fn rejected(budget: Budget) -> Vec<State> {
+        State::ALL.into_iter().filter(|state| budget.rejects(*state)).collect()
+    }
+
+    #[test]
+    fn only_the_kinds_that_have_filled_the_room_are_rejected() {
+        assert_eq!(small([0; 4]).room(), 80 * MIB);
+        assert_eq!(rejected(small([1, 78, 0, 0])), []);
+        assert_eq!(rejected(small([1, 79, 0, 0])), [State::Groups]);
+        assert_eq!(rejected(small([11, 79, 10, 0])), [State::Connections, State::Groups]);
+    }
+
+    #[test]
+    fn memory_that_the_counts_miss_ends_the_room_early() {
+        let counted = small([1, 20, 0, 0]);
+        assert_eq!(rejected(Budget { measured: Some(200 * MIB), ..counted }), []);
+        assert_eq!(rejected(Budget { measured: Some(220 * MIB), ..counted }), [State::Groups]);
+    }
+
+    #[test]
+    fn partitions_leave_clients_a_part_of_the_budget() {
+        assert_eq!(Budget { partitions: 30 * MIB, ..small([0; 4]) }.room(), 50 * MIB);
+        assert_eq!(Budget { partitions: 300 * MIB, ..small([0; 4]) }.room(), 32 * MIB);
+    }
+}
