@@ -34,6 +34,7 @@ pub mod link;
 mod names;
 pub mod node;
 pub mod operation;
+pub mod overload;
 pub mod partition;
 pub mod plan;
 pub mod playbook;

@@ -360,6 +360,9 @@ pub struct NodeStats {
     /// Bytes within and across racks. Missing if the node is too old to report them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub racks: Option<crate::rack::RackTraffic>,
+    /// Delays, memory and the costliest clients. Missing if the node is too old to report them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub load: Option<crate::overload::NodeLoad>,
 }
 
 /// Whom a node refused since it started, and how long its certificate is valid.

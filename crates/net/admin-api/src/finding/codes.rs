@@ -299,6 +299,11 @@ codes! {
             means "80 % of the limit of schema versions, or of their bytes, is used. At the limit \
                 no schema can be registered",
             remedy "`walrusctl schema delete --permanent`";
+        Overloaded = "overloaded", "warning or note",
+            means "the node is [short of CPU time or memory](overload.md), or its flushes or its \
+                round trips to other nodes are slow. It gets slower, but stays in the cluster",
+            remedy "the finding names the resource, the costliest clients, and the quota or the \
+                size that helps";
         ConnectionsNearLimit = "connections_near_limit", "warning",
             means "80 % of the [limit](production.md#limits) of the node's client connections is \
                 used. At the limit new connections are rejected",

@@ -20,6 +20,7 @@ pub mod link_groups;
 pub mod links;
 mod next_steps;
 mod nodes;
+pub mod overload;
 pub mod probes;
 pub mod quarantine;
 mod quorum;

@@ -27,10 +27,11 @@ pub(super) fn finding(status: &ClusterStatus, checks: &[NodeCheck]) -> Option<Fi
     if let Some(ms) = silent_ms {
         let me = status.answered_by;
         let silent = lasting(ms);
-        let what =
-            format!("no quorum has answered {me} for {silent}: no client can write or read there");
-        let next =
-            "check that a majority of the voters runs, and the network between their peer ports";
+        let what = format!(
+            "no quorum has answered {me} for {silent}: it sends new clients to other nodes"
+        );
+        let next = "check that a majority of the voters runs and is not overloaded, and the network \
+             between their peer ports";
         return Some(critical(FindingCode::QuorumLost, "cluster", what).next(next));
     }
     // An election is only a warning, because followers keep the leases alive during it.
