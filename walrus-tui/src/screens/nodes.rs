@@ -163,7 +163,7 @@ fn own_facts(stats: &NodeStats) -> Vec<Line> {
     );
     let flushes = text::amount(wal.flushes);
     let open = text::amount(store.open_files);
-    vec![
+    let mut lines = vec![
         Line::fact("metadata", format!("version {}", text::position(stats.metadata_version))),
         Line::fact("leases", leases_held),
         Line::fact("lease", format!("extended {} ago", text::span(leases.silent_ms))),
@@ -173,5 +173,9 @@ fn own_facts(stats: &NodeStats) -> Vec<Line> {
         Line::fact("hot tail", of(wal.hot_tail_bytes, wal.hot_tail_max_bytes)),
         Line::fact("disk", disk),
         Line::fact("files", format!("{open} open, {} deleted but in use", store.pruned_held)),
-    ]
+    ];
+    if let Some(load) = &stats.load {
+        lines.push(Line::fact("memory", load.memory_text()));
+    }
+    lines
 }

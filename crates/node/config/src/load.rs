@@ -79,6 +79,8 @@ pub struct Config {
     pub groups: GroupsConfig,
     /// The memory limit of the container or systemd unit, in bytes.
     pub memory_limit: Option<u64>,
+    /// That limit or the memory of the machine, whichever is less, in bytes.
+    pub memory_budget: Option<u64>,
     /// The size of a new ring for the metadata log, in bytes. No setting changes it: only the
     /// simulation does, so that a short run fills the ring.
     pub metadata_ring_bytes: Option<u64>,
@@ -171,6 +173,8 @@ impl Config {
         config.failover.is_lease_fixed = *config.source("failover.lease-ms") != Source::Default;
         config.raise_defaults(machine);
         config.fit(machine.memory_limit);
+        config.memory_budget =
+            machine.memory_limit.into_iter().chain(machine.physical_memory).min();
         // After an invalid value a setting still has its default. Do not report the same setting
         // again because of that.
         let mut late = config.problems();
@@ -362,6 +366,7 @@ impl Config {
             transactions,
             groups,
             memory_limit: _,
+            memory_budget: _,
             metadata_ring_bytes: _,
             dev: _,
             warnings: _,

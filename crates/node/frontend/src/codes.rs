@@ -207,7 +207,7 @@ impl From<&GroupError> for Refusal {
             GroupError::NotAvailable => ResponseError::CoordinatorNotAvailable,
             GroupError::NotCoordinator => ResponseError::NotCoordinator,
             // With this code clients retry at the same node.
-            GroupError::Busy => ResponseError::CoordinatorLoadInProgress,
+            GroupError::Busy | GroupError::NoMemory => ResponseError::CoordinatorLoadInProgress,
             GroupError::TimedOut => ResponseError::RequestTimedOut,
             GroupError::NotFound => ResponseError::GroupIdNotFound,
             GroupError::NonEmpty => ResponseError::NonEmptyGroup,

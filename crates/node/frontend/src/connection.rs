@@ -39,6 +39,7 @@ use crate::{
         local_endpoint::{ListenerId, LocalEndpoint},
         replies::{self, Reply},
     },
+    overload::accounts::in_turns,
     rejections::reasons::{self, Reason},
     text as text_api,
 };
@@ -93,8 +94,8 @@ async fn serve(frontend: Arc<Frontend>, listener: ListenerId, stream: TcpStream,
         () = frontend.broker.draining() => None,
     };
     let Some((stream, session)) = begun else { return };
-    let listed =
-        frontend.clients.enter(peer, session.is_encrypted(), frontend.broker.clock.uptime());
+    let now = frontend.broker.clock.uptime();
+    let listed = frontend.clients.enter(peer, session.is_encrypted(), &frontend.overload, now);
     if session.has_login() {
         listed.connection().set_user(session.identity());
         debug!(%peer, user = %session.identity().principal, "client connected with a certificate");
@@ -103,17 +104,19 @@ async fn serve(frontend: Arc<Frontend>, listener: ListenerId, stream: TcpStream,
     let mut client = Client { peer, local, connection, session, end_fetch_waits: Arc::default() };
     let (read_half, write_half) = stream.into_split();
     let idle_max = frontend.broker.config.live.idle();
-    let mut reader = FrameReader::new(read_half, Arc::clone(&frontend.request_budget), idle_max);
+    let mut reader =
+        FrameReader::new(read_half, Arc::clone(&listed.connection().request_memory), idle_max);
     let (queue, replies) = mpsc::channel(limits::REQUESTS_IN_FLIGHT_MAX);
     let writer =
         tokio::spawn(replies::write_in_order(write_half, replies, Arc::clone(listed.connection())));
 
     let ended = tokio::select! {
         ended = async {
-            with_own_flush(pin!(read_requests(&frontend, &mut client, &mut reader, &queue))).await
+            let reading = pin!(read_requests(&frontend, &mut client, &mut reader, &queue));
+            with_own_flush(pin!(in_turns(listed.connection(), reading))).await
         } => ended,
         () = frontend.broker.draining() => Ok(Ended::Quietly),
-        // The writer ends early only if the client does not read its responses.
+        // The writer ends early only if the client has stalled.
         () = queue.closed() => Ok(Ended::Quietly),
     };
     if matches!(ended, Ok(Ended::AfterLastReply)) {
@@ -128,6 +131,10 @@ async fn serve(frontend: Arc<Frontend>, listener: ListenerId, stream: TcpStream,
             let caller = client.connection.caller();
             frontend.rejections.closed(caller, reasons::INVALID_FRAME, Some(&why));
             warn!(%peer, %why, "client connection closed because of an invalid request");
+        }
+        Err(error @ FrameError::NoMemory(_)) => {
+            let why = error.to_string();
+            frontend.rejections.closed(client.connection.caller(), reasons::NO_MEMORY, Some(&why));
         }
         Err(FrameError::Idle(_) | FrameError::Stalled(_) | FrameError::Io(_)) => {
             debug!(%peer, "connection ended");
@@ -258,14 +265,19 @@ async fn read_kafka(
         // The response to a Fetch is counted while the next request is awaited.
         wait_for_quota(frontend, client).await;
         client.connection.count_received(bytes.len(), frontend.broker.clock.uptime());
-        let reply = api::begin(frontend, client, bytes).await;
+        let mut reply = api::begin(frontend, client, bytes).await;
         drop(charge);
+        let large_sent = reply.charge(&client.connection.response_memory);
         let ends = matches!(reply, Reply::Close);
         let is_last = matches!(reply, Reply::Last(_));
         for reply in held.pass(reply) {
             if !send(queue, reply).await {
                 return Ok(Ended::Quietly);
             }
+        }
+        if let Some(sent) = large_sent {
+            // The sender is only ever dropped.
+            let _dropped = sent.await;
         }
         if ends {
             break;
@@ -334,6 +346,7 @@ async fn read_text(
             Ok(Some(Frame { bytes, charge })) => {
                 wait_for_quota(frontend, client).await;
                 client.connection.count_received(bytes.len(), frontend.broker.clock.uptime());
+                frontend.overload.identify(&client.connection);
                 let author = client.connection.author();
                 let reply =
                     walrus_raft::on_behalf_of(author, text_api::begin(frontend, client, bytes))

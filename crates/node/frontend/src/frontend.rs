@@ -11,7 +11,7 @@ use std::{
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use tokio::{
-    sync::{Notify, OwnedSemaphorePermit, Semaphore},
+    sync::{Notify, Semaphore},
     time::Instant,
 };
 use tracing::warn;
@@ -32,7 +32,7 @@ use crate::{
         fetch::sessions::Sessions,
         leader_wait::{LeaderWait, WaitingResponses},
         list_offsets::SEARCHES_MAX,
-        metadata::sums::Sums,
+        metadata::{all_topics::AllTopics, sums::Sums},
     },
     audit::{Audit, Event},
     client_metrics::ClientMetrics,
@@ -50,6 +50,7 @@ use crate::{
         clients::Clients,
         local_endpoint::{ListenerId, LocalEndpoint},
     },
+    overload::{self, Overload},
     producer_ids::ProducerIds,
     rejections::{Attempt, Explanation, Rejections, Request, reasons},
     share::Shares,
@@ -59,8 +60,6 @@ use crate::{
     validation::Validator,
 };
 
-/// How long a Fetch waits for memory before it returns no records.
-const FETCH_BUDGET_WAIT: Duration = Duration::from_millis(500);
 /// How long responses still contain a failed node, to which clients may be connected.
 const SHOWN_LONGER: Duration = Duration::from_secs(5);
 
@@ -110,6 +109,8 @@ pub struct Frontend {
     pub(crate) shares: Shares,
     /// On which nodes the sealed segments of each partition are.
     pub(crate) sums: Sums,
+    /// The last Metadata responses with all topics.
+    pub(crate) all_topics: AllTopics,
     /// Deleted topics, which consumers cannot create again.
     pub deleted_topics: DeletedTopics,
     /// Responses that wait for new partition leaders.
@@ -122,16 +123,14 @@ pub struct Frontend {
     pub validator: Validator,
     /// The certificate for clients; `None` without TLS.
     pub tls: Option<Arc<Acceptor>>,
-    /// Memory for requests in progress, in bytes.
-    pub request_budget: Arc<Semaphore>,
+    /// The memory and the CPU time that clients share.
+    pub overload: Overload,
     /// Ids for idempotent producers.
     pub producer_ids: ProducerIds,
     /// Searches by timestamp that can still start.
     pub searches: Semaphore,
     /// The identity provider of logins with a token.
     pub provider: Arc<Provider>,
-    fetch_budget: Arc<Semaphore>,
-    request_bytes_max: usize,
     /// Indexed by [`ListenerId`].
     listeners: Vec<ClientListener>,
     operators: OnceLock<Weak<dyn ServesOperators>>,
@@ -147,9 +146,6 @@ impl Frontend {
         tls: Option<Arc<Acceptor>>,
         provider: Arc<Provider>,
     ) -> Arc<Self> {
-        let memory = &broker.config.memory;
-        let request_bytes = usize::try_from(memory.requests_bytes_max).unwrap_or(usize::MAX);
-        let request_bytes = request_bytes.min(Semaphore::MAX_PERMITS);
         let audit = Arc::new(Audit::start(&broker.config.audit, broker.identity.node));
         let frontend = Arc::new(Self {
             sessions: Sessions::default(),
@@ -157,6 +153,7 @@ impl Frontend {
             transactions: Transactions::default(),
             divided: Notify::new(),
             sums: Sums::default(),
+            all_topics: AllTopics::default(),
             authorizer: Authorizer::new(&broker.config, Arc::clone(&audit)),
             usage: Usage::new(broker.clock),
             audit,
@@ -171,11 +168,9 @@ impl Frontend {
             controller_age: ControllerAge::default(),
             warnings: ClientWarnings::default(),
             validator: Validator::default(),
-            request_budget: Arc::new(Semaphore::new(request_bytes)),
+            overload: Overload::new(&broker.config.memory),
             producer_ids: ProducerIds::default(),
             searches: Semaphore::new(SEARCHES_MAX),
-            fetch_budget: Arc::new(Semaphore::new(memory.answers_bytes_max)),
-            request_bytes_max: request_bytes,
             tls,
             provider,
             listeners: broker.config.client_listeners(),
@@ -199,6 +194,7 @@ impl Frontend {
             this.transactions.run(&this.broker, &this.groups).await;
         });
         tasks.spawn("transactions at cuts", transactions::divided::run(Arc::clone(self)));
+        tasks.spawn("overload", overload::watch::run(Arc::clone(self)));
         tasks.spawn("GET cursors", TextCursors::run(Arc::clone(self)));
     }
 
@@ -478,24 +474,6 @@ impl Frontend {
     pub fn controller_id(&self) -> NodeId {
         let leader = self.broker.raft.quorum().leader().map(StorageId::from);
         cluster_view::controller(&self.broker.metadata(), leader, self.broker.identity.node)
-    }
-
-    /// Reserves memory for records of a Fetch response; `None` if other responses use it. With
-    /// `patience` it waits for a moment.
-    pub async fn charge_fetch(&self, bytes: usize, patience: bool) -> Option<OwnedSemaphorePermit> {
-        let most = self.broker.config.memory.answers_bytes_max;
-        let permits = u32::try_from(bytes.clamp(1, most)).expect("the budget fits");
-        let budget = Arc::clone(&self.fetch_budget);
-        if !patience {
-            return budget.try_acquire_many_owned(permits).ok();
-        }
-        tokio::time::timeout(FETCH_BUDGET_WAIT, budget.acquire_many_owned(permits)).await.ok()?.ok()
-    }
-
-    /// Memory that requests in progress use, in bytes.
-    pub fn request_bytes(&self) -> u64 {
-        let held = self.request_bytes_max - self.request_budget.available_permits();
-        u64::try_from(held).unwrap_or(u64::MAX)
     }
 
     /// The largest requests that are accepted.

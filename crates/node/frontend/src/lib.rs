@@ -30,6 +30,7 @@ pub mod login;
 mod missing_listeners;
 mod named_topics;
 pub mod net;
+pub mod overload;
 mod pattern;
 pub mod plan_lines;
 mod producer_ids;

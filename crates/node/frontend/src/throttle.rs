@@ -18,7 +18,7 @@ use std::{
 use parking_lot::Mutex;
 use walrus_broker::clock::Clock;
 use walrus_quotas::{Applied, Client, Kind, Meters, Quotas};
-use walrus_wire::kafka_protocol::error::ResponseError;
+use walrus_wire::{Api, kafka_protocol::error::ResponseError};
 
 use crate::{codes::Refusal, net::clients::Connection};
 
@@ -172,6 +172,23 @@ impl Throttle {
                 self.time_ms()
             }
         }
+    }
+
+    /// Whether the client's connections together are so far over a quota that this request has to
+    /// wait before it is served.
+    pub(crate) fn is_overdrawn(&self, api: Api) -> bool {
+        let Some(Limited { usage, applied, .. }) = self.0.as_deref() else { return false };
+        let concerns_request = |quota: &&Applied| match quota.kind {
+            Kind::Produce => api == Api::Produce,
+            Kind::Fetch => matches!(api, Api::Fetch | Api::ShareFetch),
+            Kind::Requests => true,
+            Kind::Mutations | Kind::Connections => false,
+        };
+        let meters = usage.meters.lock();
+        applied
+            .iter()
+            .filter(concerns_request)
+            .any(|quota| meters.is_overdrawn(quota, usage.clock.uptime()))
     }
 
     /// Whether [`Throttle::timed`] measures anything.

@@ -79,6 +79,7 @@ pub fn of_self(operator: &Operator) -> NodeStats {
         disks: operator.broker.disks.view(),
         links: crate::links::status::sums(operator),
         racks: Some(operator.broker.racks().read()),
+        load: Some(operator.frontend.overload.view()),
     }
 }
 

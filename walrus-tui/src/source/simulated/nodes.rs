@@ -79,6 +79,7 @@ impl Simulated {
             disks: Vec::new(),
             status: None,
             racks: Some(racks(life)),
+            load: None,
         };
         NodeEntry {
             node: Node {

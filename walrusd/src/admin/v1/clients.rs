@@ -124,9 +124,13 @@ mod tests {
 
     fn page(node: i32, count: u16, more: bool) -> (NodeId, Result<ClientPage, Unavailable>) {
         let clients = Clients::default();
+        let runtime = walrus_host::local_runtime().build().unwrap();
+        let _inside = runtime.enter();
+        let overload =
+            walrus_frontend::overload::Overload::new(&walrus_config::MemoryConfig::default());
         let at = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         let listed: Vec<_> =
-            (0..count).map(|port| clients.enter(at(port), false, UptimeMs(0))).collect();
+            (0..count).map(|port| clients.enter(at(port), false, &overload, UptimeMs(0))).collect();
         let look = |listed: &walrus_frontend::net::clients::Listed<'_>| {
             listed.connection().statistics(NodeId(node), UptimeMs(0))
         };

@@ -139,6 +139,11 @@ struct Denial {
 }
 
 impl Access {
+    /// Whether no rule applies to the client.
+    pub(crate) const fn is_unlimited(&self) -> bool {
+        self.0.is_none()
+    }
+
     /// Whether the request may use this topic.
     ///
     /// # Errors

@@ -31,7 +31,10 @@ pub(crate) mod topics;
 pub mod transactions;
 pub(crate) mod versions;
 
-use std::{sync::Arc, time::Instant};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use bytes::Bytes;
 use futures::FutureExt as _;
@@ -52,6 +55,27 @@ use crate::{
     rejections::reasons,
     throttle::Throttle,
 };
+
+/// The interval in which a client that is far over its quota is checked again.
+const OVERDRAWN_PAUSE: Duration = Duration::from_millis(100);
+
+/// Whether the response can be large although the request is small, and has no records.
+const fn is_listing(api: Api) -> bool {
+    matches!(
+        api,
+        Api::Metadata
+            | Api::DescribeTopicPartitions
+            | Api::DescribeConfigs
+            | Api::DescribeLogDirs
+            | Api::DescribeAcls
+            | Api::ListGroups
+            | Api::DescribeGroups
+            | Api::ConsumerGroupDescribe
+            | Api::OffsetFetch
+            | Api::ListTransactions
+            | Api::DescribeProducers
+    )
+}
 
 /// Processes one request until the next one of the connection may start.
 pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) -> Reply {
@@ -83,7 +107,17 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
         Ok(request) => {
             frontend.broker.metrics.request(request.api);
             client.connection.count_request(request.api, request.client_id.as_deref());
-            let throttle = frontend.throttle(client, request.client_id.as_deref());
+            frontend.overload.identify(&client.connection);
+            let mut throttle = frontend.throttle(client, request.client_id.as_deref());
+            while throttle.is_overdrawn(request.api) {
+                tokio::time::sleep(OVERDRAWN_PAUSE).await;
+                // The operator may have changed the quota.
+                throttle = frontend.throttle(client, request.client_id.as_deref());
+            }
+            if is_listing(request.api) {
+                // The size of the response is not known before it is made, and it is charged then.
+                drop(client.connection.response_memory.reserve(1).await);
+            }
             if request.api == Api::Produce {
                 throttle.charge(Kind::Produce, frame.len());
             }

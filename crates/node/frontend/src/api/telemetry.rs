@@ -107,7 +107,8 @@ async fn take(
     drop(turn);
     let values = read.map_err(|_stopping| ResponseError::ThrottlingQuotaExceeded)??;
     let client_id = client.connection.client_id().unwrap_or_default().to_owned();
-    kept.keep(instance, Push { client_id, at, interval_ms, values });
+    let connection = client.connection.number();
+    kept.keep(instance, Push { client_id, connection, at, interval_ms, values });
     Ok(())
 }
 

@@ -33,6 +33,8 @@ pub struct ClientMetrics {
 #[derive(Debug)]
 pub(crate) struct Push {
     pub(crate) client_id: String,
+    /// The number of the connection on which it came.
+    pub(crate) connection: u64,
     pub(crate) at: UptimeMs,
     pub(crate) interval_ms: u64,
     pub(crate) values: BTreeMap<String, f64>,
@@ -62,7 +64,10 @@ impl ClientMetrics {
 
     pub(crate) fn keep(&self, instance: Uuid, push: Push) {
         let mut pushes = self.pushes.lock();
-        pushes.retain(|_, kept| !kept.has_expired(push.at));
+        // A connection has one instance, so it cannot take the places of others.
+        pushes.retain(|id, kept| {
+            !kept.has_expired(push.at) && (kept.connection != push.connection || *id == instance)
+        });
         if pushes.len() < INSTANCES_MAX || pushes.contains_key(&instance) {
             pushes.insert(instance, push);
         }

@@ -321,6 +321,16 @@ impl Shard {
         self.core.lock().coordinator.as_ref().map_or(0, Coordinator::group_count)
     }
 
+    pub(crate) fn offset_count(&self) -> usize {
+        self.core.lock().coordinator.as_ref().map_or(0, Coordinator::offset_count)
+    }
+
+    pub(crate) fn set_short_of_memory(&self, is_short: bool) {
+        if let Some(coordinator) = &mut self.core.lock().coordinator {
+            coordinator.set_short_of_memory(is_short);
+        }
+    }
+
     /// Whether this node no longer coordinates these groups.
     pub fn has_resigned(&self) -> bool {
         self.core.lock().coordinator.is_none()

@@ -6,20 +6,24 @@
 use std::{
     collections::BTreeMap,
     fmt,
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     sync::{
         Arc, OnceLock,
-        atomic::{AtomicI32, AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicI32, AtomicU64, AtomicUsize, Ordering::Relaxed},
     },
     time::Duration,
 };
 
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
+use tokio::sync::watch;
 use walrus_admin_api::{
     connection::{Activity, Client, Protocol, Throttled},
     rejection::Caller,
 };
-use walrus_broker::partition::SharedPipeline;
+use walrus_broker::{
+    partition::SharedPipeline,
+    pool::{Charge, Holder, Pool},
+};
 use walrus_quotas::Applied;
 use walrus_types::{NodeId, UptimeMs, limits::CLIENT_ID_BYTES_MAX};
 use walrus_wire::Api;
@@ -29,17 +33,27 @@ use super::{
     fetch_positions::FetchPositions,
     tally::{Tallies, Tally},
 };
-use crate::{access::anonymous, deleted_topics::Requester, login::Identity};
+use crate::{
+    access::anonymous,
+    deleted_topics::Requester,
+    login::Identity,
+    overload::{Overload, accounts::Account},
+};
 
 /// [`Connection::last`] before the first request.
 const NOTHING: i32 = -1;
 /// [`Connection::last`] after a command of the text protocol.
 const TEXT: i32 = -2;
 
+/// How long a Fetch waits for memory before it returns no records.
+const FETCH_MEMORY_WAIT: Duration = Duration::from_millis(500);
+
 /// The open connections. The limit on connections also limits this list.
 #[derive(Debug, Default)]
 pub struct Clients {
     last: AtomicU64,
+    /// The open connections with TLS.
+    encrypted: AtomicUsize,
     open: Mutex<BTreeMap<u64, Arc<Connection>>>,
     /// The counts of connections that were closed since the last sample, and of the text protocol.
     loose: Mutex<Tallies>,
@@ -81,6 +95,12 @@ pub struct Connection {
     /// `None` while there is nothing in it.
     tally: Mutex<Option<Box<Tally>>>,
     transactional_id: OnceLock<Box<str>>,
+    pub(crate) request_memory: Arc<Holder>,
+    pub(crate) response_memory: Arc<Holder>,
+    /// Set by its first request.
+    account: OnceLock<Arc<Account>>,
+    /// Set when the node closes it without its remaining responses.
+    is_closed: watch::Sender<bool>,
 }
 
 const ACTIVITIES: [Activity; 4] =
@@ -95,12 +115,26 @@ pub struct Listed<'a> {
 
 impl Clients {
     /// Adds a connection, until the returned value is dropped.
-    pub fn enter(&self, address: SocketAddr, is_encrypted: bool, now: UptimeMs) -> Listed<'_> {
+    pub fn enter(
+        &self,
+        address: SocketAddr,
+        is_encrypted: bool,
+        overload: &Overload,
+        now: UptimeMs,
+    ) -> Listed<'_> {
+        let pools = [&overload.requests, &overload.responses];
+        self.encrypted.fetch_add(is_encrypted.into(), Relaxed);
         let number = self.last.fetch_add(1, Relaxed) + 1;
-        let connection = Connection { is_encrypted, ..Connection::new(number, address, now) };
+        let connection =
+            Connection { is_encrypted, ..Connection::new(number, address, pools, now) };
         let connection = Arc::new(connection);
         self.open.lock().insert(number, Arc::clone(&connection));
         Listed { clients: self, connection }
+    }
+
+    /// The open connections, and how many of them have TLS.
+    pub(crate) fn counts(&self) -> (usize, usize) {
+        (self.open.lock().len(), self.encrypted.load(Relaxed))
     }
 
     /// The connections after the number `after`, and whether there are more.
@@ -153,12 +187,18 @@ impl Listed<'_> {
 impl Drop for Listed<'_> {
     fn drop(&mut self) {
         self.clients.open.lock().remove(&self.connection.number);
+        self.clients.encrypted.fetch_sub(self.connection.is_encrypted.into(), Relaxed);
         self.connection.hand_in(&mut self.clients.loose.lock());
     }
 }
 
 impl Connection {
-    fn new(number: u64, address: SocketAddr, since: UptimeMs) -> Self {
+    fn new(
+        number: u64,
+        address: SocketAddr,
+        [requests, responses]: [&Arc<Pool>; 2],
+        since: UptimeMs,
+    ) -> Self {
         Self {
             number,
             address,
@@ -184,18 +224,62 @@ impl Connection {
             did: Default::default(),
             tally: Mutex::default(),
             transactional_id: OnceLock::new(),
+            request_memory: Holder::new(requests, number),
+            response_memory: Holder::new(responses, number),
+            account: OnceLock::new(),
+            is_closed: watch::Sender::new(false),
         }
     }
 
     /// A connection outside of the list, for tests.
     #[cfg(test)]
     pub(crate) fn outside_list(address: SocketAddr) -> Arc<Self> {
-        Arc::new(Self::new(0, address, UptimeMs(0)))
+        let pool = Pool::new(1 << 30);
+        Arc::new(Self::new(0, address, [&pool, &pool], UptimeMs(0)))
     }
 
     /// Later connections to this node have greater numbers.
     pub const fn number(&self) -> u64 {
         self.number
+    }
+
+    pub(crate) const fn ip(&self) -> IpAddr {
+        self.address.ip().to_canonical()
+    }
+
+    pub(crate) fn account(&self) -> Option<&Arc<Account>> {
+        self.account.get()
+    }
+
+    /// Only the first call has an effect.
+    pub(crate) fn open_account(&self, find: impl FnOnce() -> Arc<Account>) {
+        self.account.get_or_init(|| {
+            let account = find();
+            self.request_memory.set_client(account.number);
+            self.response_memory.set_client(account.number);
+            account
+        });
+    }
+
+    /// Reserves memory for records of a response; `None` if other responses use it. With `patience`
+    /// it waits for a moment.
+    pub(crate) async fn reserve_for_records(&self, bytes: usize, patience: bool) -> Option<Charge> {
+        let at_once = self.response_memory.try_reserve(bytes);
+        if at_once.is_some() || !patience {
+            return at_once;
+        }
+        tokio::time::timeout(FETCH_MEMORY_WAIT, self.response_memory.reserve(bytes)).await.ok()
+    }
+
+    /// Ends the connection at once. Returns false if that has been done before.
+    pub(crate) fn close(&self) -> bool {
+        !self.is_closed.send_replace(true)
+    }
+
+    /// Completes after [`Connection::close`].
+    pub(crate) async fn closed(&self) {
+        // The sender lives in `self`, so waiting cannot fail.
+        drop(self.is_closed.subscribe().wait_for(|is_closed| *is_closed).await);
     }
 
     pub const fn opened_at(&self) -> UptimeMs {
@@ -451,11 +535,12 @@ mod tests {
         SocketAddr::from((Ipv4Addr::LOCALHOST, port))
     }
 
-    #[test]
-    fn a_connection_is_listed_for_as_long_as_it_is_open() {
+    #[tokio::test]
+    async fn a_connection_is_listed_for_as_long_as_it_is_open() {
+        let overload = Overload::new(&walrus_config::MemoryConfig::default());
         let clients = Clients::default();
-        let first = clients.enter(here(1), false, UptimeMs(5));
-        let second = clients.enter(here(2), true, UptimeMs(6));
+        let first = clients.enter(here(1), false, &overload, UptimeMs(5));
+        let second = clients.enter(here(2), true, &overload, UptimeMs(6));
         let numbers = |after, limit| {
             let (page, more) = clients.page(after, limit);
             (page.iter().map(|client| client.number).collect::<Vec<_>>(), more)

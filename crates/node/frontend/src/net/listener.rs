@@ -178,6 +178,10 @@ pub async fn accept(
 ) -> (TcpStream, SocketAddr, Admitted) {
     loop {
         match listener.accept().await {
+            Ok((_, peer)) if !frontend.overload.admits_connection() => {
+                frontend.broker.metrics.connection_refused();
+                frontend.rejections.closed(Caller::at(peer.ip()), reasons::NO_MEMORY, None);
+            }
             Ok((stream, peer)) => match admission.admit(peer.ip()) {
                 Ok(admitted) => {
                     if let Err(error) = stream.set_nodelay(true) {

@@ -2,32 +2,42 @@
 //!
 //! The reader queues one [`Reply`] per request, and the writer waits for each in order. A response
 //! that takes long (waiting for replicas or new records) is a future that the writer runs when it
-//! is its turn, so a connection has only one large response in memory at a time.
+//! is its turn. After a large response that is complete at once, the reader waits until it is sent.
+//! So a connection has few large responses in memory, and each is charged to the pool.
 
-use std::{io, io::IoSlice, pin::Pin, sync::Arc, time::Duration};
+use std::{
+    io,
+    io::IoSlice,
+    pin::{Pin, pin},
+    sync::Arc,
+    time::Duration,
+};
 
 use bytes::{Buf as _, Bytes};
 use futures::FutureExt as _;
 use tokio::{
     io::AsyncWriteExt as _,
-    sync::{OwnedSemaphorePermit, mpsc},
+    sync::{mpsc, oneshot},
 };
-
+use walrus_broker::pool::{Charge, Holder};
 use walrus_tls::WriteHalf;
 
 use super::clients::Connection;
+use crate::overload::accounts::in_turns;
 
 /// The bytes of one or more responses, each starting with its length.
 #[derive(Debug, Default)]
 pub struct Frames {
     pieces: Vec<Bytes>,
-    /// Memory permits of the responses.
-    charges: Vec<OwnedSemaphorePermit>,
+    /// The memory of the responses.
+    charges: Vec<Charge>,
+    /// Dropped when they are sent.
+    awaited: Vec<oneshot::Sender<()>>,
 }
 
 impl From<Vec<Bytes>> for Frames {
     fn from(pieces: Vec<Bytes>) -> Self {
-        Self { pieces, charges: Vec::new() }
+        Self { pieces, ..Self::default() }
     }
 }
 
@@ -38,10 +48,19 @@ impl From<Bytes> for Frames {
 }
 
 impl Frames {
-    /// Attaches memory permits, which are released when the bytes are sent.
+    /// Attaches charges, which are released when the bytes are sent.
     #[must_use]
-    pub fn charged(self, charges: Vec<OwnedSemaphorePermit>) -> Self {
+    pub fn charged(self, charges: Vec<Charge>) -> Self {
         Self { charges, ..self }
+    }
+
+    /// Charges a large response whose handler has not done so. Returns whether it is one.
+    fn charge_if_large(&mut self, memory: &Holder) -> bool {
+        let is_large = self.charges.is_empty() && self.bytes() > FREE_BYTES;
+        if is_large {
+            self.charges.push(memory.charge(self.bytes()));
+        }
+        is_large
     }
 }
 
@@ -68,8 +87,21 @@ impl Reply {
     pub fn later(answer: impl Future<Output = Frames> + Send + 'static) -> Self {
         Self::Later(Box::pin(answer))
     }
+
+    /// Charges a large response that is complete. The result ends when it has been sent.
+    pub(crate) fn charge(&mut self, memory: &Holder) -> Option<oneshot::Receiver<()>> {
+        let Self::Ready(frames) = self else { return None };
+        if !frames.charge_if_large(memory) {
+            return None;
+        }
+        let (awaited, sent) = oneshot::channel();
+        frames.awaited.push(awaited);
+        Some(sent)
+    }
 }
 
+/// A smaller response is not charged, because the socket takes it at once.
+const FREE_BYTES: usize = 16 << 10;
 /// Complete responses are combined in one write up to this size.
 const GATHERED_BYTES_MAX: usize = 64 << 10;
 /// Buffers per system call; Linux allows 1024.
@@ -86,7 +118,14 @@ pub(crate) async fn write_in_order(
     mut queue: mpsc::Receiver<Reply>,
     connection: Arc<Connection>,
 ) -> io::Result<()> {
-    let written = write_all(half, &mut queue, &connection).await;
+    let written = {
+        let writing = pin!(write_all(half, &mut queue, &connection));
+        tokio::select! {
+            biased;
+            written = in_turns(&connection, writing) => written,
+            () = connection.closed() => Err(io::Error::other("the client has stalled")),
+        }
+    };
     let is_gone = |error: &io::Error| {
         matches!(error.kind(), io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset)
     };
@@ -108,19 +147,22 @@ async fn write_all(
     while let Some(reply) = next.take() {
         match reply {
             Reply::Ready(frames) | Reply::Unawaited(frames) => gathered.add(frames),
-            Reply::Later(mut answer) => match answer.as_mut().now_or_never() {
-                Some(frames) => gathered.add(frames),
-                None => {
+            Reply::Later(mut answer) => {
+                let mut frames = if let Some(frames) = answer.as_mut().now_or_never() {
+                    frames
+                } else {
                     // Send complete responses before waiting for this one.
-                    connection.count_sent(gathered.write(&mut half).await?);
-                    gathered.add(answer.await);
-                }
-            },
+                    gathered.write(&mut half, connection).await?;
+                    answer.await
+                };
+                frames.charge_if_large(&connection.response_memory);
+                gathered.add(frames);
+            }
             Reply::Silent => {}
             Reply::Last(frames) => {
                 gathered.add(frames);
                 connection.count_finished();
-                connection.count_sent(gathered.write(&mut half).await?);
+                gathered.write(&mut half, connection).await?;
                 // The reader closes the queue when the client has read this.
                 while queue.recv().await.is_some() {}
                 break;
@@ -130,11 +172,11 @@ async fn write_all(
         connection.count_finished();
         next = if gathered.bytes() < GATHERED_BYTES_MAX { queue.try_recv().ok() } else { None };
         if next.is_none() {
-            connection.count_sent(gathered.write(&mut half).await?);
+            gathered.write(&mut half, connection).await?;
             next = queue.recv().await;
         }
     }
-    connection.count_sent(gathered.write(&mut half).await?);
+    gathered.write(&mut half, connection).await?;
     half.shutdown().await
 }
 
@@ -142,6 +184,11 @@ impl Frames {
     fn add(&mut self, other: Self) {
         self.pieces.extend(other.pieces);
         self.charges.extend(other.charges);
+        self.awaited.extend(other.awaited);
+    }
+
+    pub(crate) fn pieces(&self) -> &[Bytes] {
+        &self.pieces
     }
 
     /// Their size.
@@ -149,16 +196,29 @@ impl Frames {
         self.pieces.iter().map(Bytes::len).sum()
     }
 
-    /// Sends all bytes and releases their memory permits. Returns the number of bytes.
-    async fn write(&mut self, half: &mut WriteHalf) -> io::Result<usize> {
+    /// Sends all bytes and releases their memory.
+    async fn write(&mut self, half: &mut WriteHalf, connection: &Connection) -> io::Result<()> {
         let bytes = self.bytes();
-        write_pieces(half, &mut self.pieces).await?;
+        let memory = (!self.charges.is_empty()).then_some(&*connection.response_memory);
+        let written = write_pieces(half, &mut self.pieces, memory).await;
+        if let Some(memory) = memory {
+            memory.peer_is_done();
+        }
         self.charges.clear();
-        Ok(bytes)
+        self.awaited.clear();
+        written?;
+        connection.count_sent(bytes);
+        Ok(())
     }
 }
 
-async fn write_pieces(half: &mut WriteHalf, pieces: &mut Vec<Bytes>) -> io::Result<()> {
+/// `memory` is told of the client's progress, if the pieces are charged to it.
+async fn write_pieces(
+    half: &mut WriteHalf,
+    pieces: &mut Vec<Bytes>,
+    memory: Option<&Holder>,
+) -> io::Result<()> {
+    let mut written = 0;
     let mut first = 0;
     while first < pieces.len() {
         let slices: Vec<IoSlice<'_>> = pieces[first..]
@@ -166,7 +226,10 @@ async fn write_pieces(half: &mut WriteHalf, pieces: &mut Vec<Bytes>) -> io::Resu
             .take(PIECES_PER_WRITE_MAX)
             .map(|piece| IoSlice::new(piece))
             .collect();
-        let written = in_time(half.write_vectored(&slices)).await?;
+        if let Some(memory) = memory {
+            memory.waits_for_peer(written);
+        }
+        written = in_time(half.write_vectored(&slices)).await?;
         if written == 0 && slices.iter().any(|slice| !slice.is_empty()) {
             return Err(io::ErrorKind::WriteZero.into());
         }

@@ -331,6 +331,13 @@ own! {
         means "a limit on connections is reached",
         remedy "find the client that leaks connections with walrusctl client list, or raise the \
             limit";
+    NO_MEMORY = "NodeShortOfMemory", Fault,
+        means "the node has no memory for a further connection, or for the request",
+        remedy "see what takes the memory with walrusctl node get, or give the node more";
+    STALLED_CLIENT = "ClientStalled", Fault,
+        means "the client stopped reading a response or sending a request, and others needed that \
+            memory",
+        remedy "look for pauses of the client's process, or for a slow network to it";
     CONNECTION_RATE = "ConnectionRateExceeded", Fault,
         means "the address opens connections faster than its connection_creation_rate allows",
         remedy "make the client reuse its connections, or raise the quota: walrusctl quota list";

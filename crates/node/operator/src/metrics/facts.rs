@@ -65,6 +65,7 @@ pub struct NodeFacts {
     pub audit_dropped: Option<u64>,
     /// Memory of requests in progress.
     pub request_bytes: Option<u64>,
+    pub load: Option<walrus_admin_api::overload::NodeLoad>,
     pub topics: Option<u64>,
     pub partitions: Option<u64>,
     /// Partitions that are pinned to nodes.

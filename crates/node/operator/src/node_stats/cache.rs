@@ -129,6 +129,7 @@ mod tests {
             disks: Vec::new(),
             status: None,
             racks: None,
+            load: None,
         }
     }
 }

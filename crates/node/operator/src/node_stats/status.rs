@@ -122,6 +122,10 @@ fn client_contact(operator: &Operator) -> ClientContact {
 fn findings(operator: &Operator) -> Vec<Finding> {
     let broker = &operator.broker;
     let mut all = limits::near(operator);
+    let flush = operator.windows.lock().latencies(crate::windows::Window::Now).flush;
+    let flush_ms = flush.map_or(0, |flush| flush.p50_us / 1_000);
+    let load = operator.frontend.overload.view();
+    all.extend(walrus_diagnosis::health::overload::findings(broker.identity.node, &load, flush_ms));
     let refusal =
         operator.certificates.as_ref().and_then(crate::certificates::Certificates::refusal);
     all.extend(refusal.map(|why| reported::certificate_refused(broker.identity.node, &why)));

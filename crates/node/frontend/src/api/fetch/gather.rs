@@ -2,26 +2,24 @@
 
 use std::{pin::pin, sync::Arc, time::Duration};
 
-use tokio::{
-    sync::{Notify, OwnedSemaphorePermit},
-    time::Instant,
-};
+use tokio::{sync::Notify, time::Instant};
 use walrus_admin_api::usage::Stage;
 use walrus_broker::{
     TopicView,
     partition::{
         Attempt, EpochDeadline,
         aborted::aborted_in,
-        read::{self, FetchFailure},
+        read::{self, FetchFailure, ReadSource},
         registry::Unavailable,
         remote_read,
         served::Served,
     },
+    pool::Charge,
 };
 use walrus_metadata::Chain;
 use walrus_quotas::Kind;
 use walrus_replication::UptimeMs;
-use walrus_storage::segment::{Chunk, HeldFor};
+use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk, HeldFor};
 use walrus_types::{Epoch, NodeId, Offset, TopicPartition, batch};
 use walrus_wire::{
     fetch::{Aborted, Fetched, FetchedPartition, FetchedTopic, Leader, NodeEndpoint},
@@ -114,8 +112,22 @@ struct ReadPass {
     /// The response is due at once: for an error or a nearer replica, or because a partition has
     /// more than it could give. To wait for new records would not help then.
     is_due: bool,
-    /// Memory permits for the records, held until they are sent.
-    charges: Vec<OwnedSemaphorePermit>,
+    /// The memory of the records, held until they are sent.
+    charges: Vec<Charge>,
+    /// The records have to be read again for the response.
+    has_dropped_records: bool,
+}
+
+impl ReadPass {
+    /// A request that waits holds no memory. Its records are few, or it would not wait.
+    fn drop_records(&mut self) {
+        for found in &mut self.found {
+            if let Ok(records) = &mut found.outcome {
+                self.has_dropped_records |= !std::mem::take(&mut records.pieces).is_empty();
+            }
+        }
+        self.charges.clear();
+    }
 }
 
 impl Gathering {
@@ -176,20 +188,28 @@ impl Gathering {
                 Some(partition) => partition.watch(found.watch_from(), &news),
                 None => true,
             });
+            let mut is_over = false;
             if quiet {
-                tokio::select! {
-                    () = news.notified() => {}
-                    // No partition has new records, so reading all of them again would find none.
-                    () = tokio::time::sleep_until(self.deadline) => break,
-                    () = self.frontend.broker.draining() => break,
-                    () = &mut wait_ended => break,
-                }
+                pass.drop_records();
+                is_over = tokio::select! {
+                    () = news.notified() => false,
+                    () = tokio::time::sleep_until(self.deadline) => true,
+                    () = self.frontend.broker.draining() => true,
+                    () = &mut wait_ended => true,
+                };
+            }
+            // No partition has records, so reading all of them again would find none.
+            if is_over && !pass.has_dropped_records {
+                break;
             }
             drop(pass);
             self.patience = EpochDeadline::new();
             let again = Instant::now();
             pass = self.pass(&wanted).await;
             reading += again.elapsed();
+            if is_over {
+                break;
+            }
         }
         self.count(&pass);
         self.report_errors(&pass);
@@ -243,6 +263,7 @@ impl Gathering {
             total: 0,
             is_due: false,
             charges: vec![],
+            has_dropped_records: false,
         };
         for (key, wanted) in wanted {
             let (topic, opened) = self.open(key, wanted.from).await;
@@ -340,7 +361,7 @@ impl Gathering {
         wanted: PartitionRequest,
         left: usize,
         first: bool,
-    ) -> Result<(Records, Option<OwnedSemaphorePermit>), FetchFailure> {
+    ) -> Result<(Records, Option<Charge>), FetchFailure> {
         self.check_role(partition, wanted).await?;
         // Read the high watermark before the chain, so that the chain covers all committed offsets.
         let marks = partition.marks(&self.frontend.broker, wanted.from)?;
@@ -369,7 +390,8 @@ impl Gathering {
             return Ok((records, None));
         }
         let bytes_max = wanted.bytes_max.min(left);
-        let Some(charge) = self.frontend.charge_fetch(bytes_max, first).await else {
+        let reserved = self.connection.reserve_for_records(bytes_max.min(CHUNK_BYTES_MAX), first);
+        let Some(mut charge) = reserved.await else {
             // This response is sent with the records that it has.
             return Ok((Records { held_up: first.then_some(NO_MEMORY), ..records }, None));
         };
@@ -381,6 +403,7 @@ impl Gathering {
             let Some(mut chunk) = read.await? else {
                 return Ok((Records { held_up: Some(SLOW_BUCKET), ..records }, None));
             };
+            read_on(&place, &mut chunk, bytes_max, &mut charge).await;
             compacted::keep_records(&mut chunk);
             if chunk.total > 0 || chunk.next >= readable.high_watermark {
                 break chunk;
@@ -567,6 +590,26 @@ impl PartitionRead {
             Ok(records) => records.commit.max(self.wanted.from),
             Err(_) => self.wanted.from,
         }
+    }
+}
+
+/// Adds the following batches of the segment on this disk, as far as `bytes_max` and the pool allow.
+/// Afterwards `charge` has the size of `chunk`.
+async fn read_on(place: &ReadSource, chunk: &mut Chunk, bytes_max: usize, charge: &mut Charge) {
+    charge.set_bytes(chunk.total);
+    while bytes_max > CHUNK_BYTES_MAX && chunk.total < bytes_max && chunk.next < place.end {
+        let room = bytes_max - chunk.total;
+        if !charge.try_grow(room.min(CHUNK_BYTES_MAX)) {
+            return;
+        }
+        // The next Fetch begins where this read has failed, and reports the error.
+        let more = place.read_async(chunk.next, room).await.ok();
+        let more = more.filter(|more| (1..=room).contains(&more.total));
+        charge.set_bytes(chunk.total + more.as_ref().map_or(0, |more| more.total));
+        let Some(more) = more else { return };
+        chunk.bytes.extend(more.bytes);
+        chunk.total += more.total;
+        chunk.next = more.next;
     }
 }
 

@@ -97,6 +97,8 @@ pub struct Sessions {
 struct Cache {
     by_id: HashMap<i32, Arc<Mutex<Session>>>,
     partitions: usize,
+    /// No session begins while this is set.
+    is_short_of_memory: bool,
 }
 
 /// A session that was idle for this long may be replaced by a new one (Kafka's
@@ -122,6 +124,15 @@ impl Sessions {
     /// Number of open sessions.
     pub fn count(&self) -> usize {
         self.inner.lock().by_id.len()
+    }
+
+    /// The partitions of all sessions.
+    pub(crate) fn partitions(&self) -> usize {
+        self.inner.lock().partitions
+    }
+
+    pub(crate) fn set_short_of_memory(&self, is_short: bool) {
+        self.inner.lock().is_short_of_memory = is_short;
     }
 
     /// The partitions of a request. A new session gets the id `id_new`.
@@ -171,10 +182,11 @@ impl Sessions {
 
     fn begin(&self, wanted: Vec<(Key, PartitionRequest)>, now: Instant, id_new: i32) -> Scope {
         let mut cache = self.inner.lock();
-        if cache.by_id.len() >= self.slots_max {
+        if cache.is_short_of_memory || cache.by_id.len() >= self.slots_max {
             cache.evict_idle(now);
         }
-        let full = cache.by_id.len() >= self.slots_max
+        let full = cache.is_short_of_memory
+            || cache.by_id.len() >= self.slots_max
             || cache.partitions + wanted.len() > self.partitions_max;
         if full || id_new <= 0 || cache.by_id.contains_key(&id_new) {
             return Scope::Full(wanted);

@@ -3,6 +3,7 @@
 //!
 //! `view.rs` describes a topic.
 
+pub(crate) mod all_topics;
 mod replicas;
 pub(crate) mod sums;
 pub(crate) mod view;
@@ -26,14 +27,21 @@ use walrus_wire::kafka_protocol::{
     protocol::StrBytes,
 };
 
-use self::view::{ClusterView, refused, show};
+use self::{
+    all_topics::Inputs,
+    view::{ClusterView, refused, show},
+};
 use super::{Head, topics};
 use crate::{
     access::Access,
     codes::Refusal,
     deleted_topics::Requester,
     frontend::Frontend,
-    net::{client::Client, local_endpoint::LocalEndpoint, replies::Reply},
+    net::{
+        client::Client,
+        local_endpoint::LocalEndpoint,
+        replies::{Frames, Reply},
+    },
 };
 
 /// The first version whose clients know `LISTENER_NOT_FOUND`.
@@ -105,7 +113,8 @@ pub(crate) async fn begin(
     let mut leader_wait = frontend.leader_wait(began);
     let seen = view_for(frontend, leader_wait.metadata(), asked.local);
     if leader_wait.time(is_led_by_lost(&seen, asked.wanted.as_deref())).is_none() {
-        return head.ready(&respond(frontend, &seen, asked));
+        let frames = encoded(frontend, &head, &seen, asked);
+        return if frames.pieces().is_empty() { Reply::Close } else { Reply::Ready(frames) };
     }
     let frontend = Arc::clone(frontend);
     Reply::later(async move {
@@ -116,8 +125,34 @@ pub(crate) async fn begin(
                 break seen;
             }
         };
-        head.frames(&respond(&frontend, &seen, asked))
+        encoded(&frontend, &head, &seen, asked)
     })
+}
+
+/// The response, which is empty if it cannot be encoded.
+fn encoded(frontend: &Frontend, head: &Head, seen: &ClusterView, asked: MetadataQuery) -> Frames {
+    if asked.wanted.is_some() || !asked.access.is_unlimited() {
+        return head.frames(&respond(frontend, seen, asked));
+    }
+    let inputs = Inputs {
+        metadata_version: seen.metadata.applied(),
+        lost: seen.lost.clone(),
+        lag: seen.lag.edition(),
+        without_listener: seen.without_listener.clone(),
+        endpoints: frontend.endpoints(asked.local),
+        controller: frontend.controller_id(),
+        version: asked.version,
+        topic_operations: asked.topic_operations,
+        cluster_operations: asked.cluster_operations,
+    };
+    if let Some(frames) = frontend.all_topics.find(&inputs, head.correlation_id) {
+        return frames;
+    }
+    let frames = head.frames(&respond(frontend, seen, asked));
+    if let [frame] = frames.pieces() {
+        frontend.all_topics.keep(inputs, frame.clone());
+    }
+    frames
 }
 
 /// The state of the cluster for a client that connected to `local`.
@@ -169,6 +204,9 @@ fn respond(frontend: &Frontend, seen: &ClusterView, asked: MetadataQuery) -> Met
 }
 
 fn is_led_by_lost(seen: &ClusterView, wanted: Option<&[RequestedTopic]>) -> bool {
+    if seen.lost.is_empty() {
+        return false;
+    }
     let metadata = &seen.metadata;
     let Some(wanted) = wanted else {
         return metadata.topics().any(|topic| seen.is_led_by_lost(topic));

@@ -12,10 +12,7 @@ use std::{
 
 use bytes::Bytes;
 use futures::future::join_all;
-use tokio::{
-    sync::OwnedSemaphorePermit,
-    time::{Instant, timeout, timeout_at},
-};
+use tokio::time::{Instant, timeout, timeout_at};
 use walrus_broker::partition::{
     Attempt,
     aborted::{aborted_in, is_aborted},
@@ -73,7 +70,7 @@ pub(super) struct Gathering<'a> {
     /// The room that is left in the response.
     pub bytes_left: usize,
     /// The memory of the acquired batches, which stays charged until the response is sent.
-    pub charges: Vec<OwnedSemaphorePermit>,
+    pub charges: Vec<walrus_broker::pool::Charge>,
 }
 
 /// A part of the log, from which no record is acquired yet.
@@ -81,7 +78,7 @@ struct LogPart {
     read: Read,
     /// The bytes of each batch in `read.batches`.
     batches: Vec<Bytes>,
-    charge: OwnedSemaphorePermit,
+    charge: walrus_broker::pool::Charge,
 }
 
 impl Gathering<'_> {
@@ -242,13 +239,15 @@ impl Gathering<'_> {
         let bytes_max = self.read_size(live);
         // A fetch that has records does not wait for memory, because their locks are running.
         let may_wait = !self.demand.has_some;
-        let Some(charge) = self.frontend.charge_fetch(bytes_max, may_wait).await else {
+        let reserved = self.session.connection.reserve_for_records(bytes_max, may_wait);
+        let Some(mut charge) = reserved.await else {
             return Err(FetchFailure::Storage(NO_MEMORY.into()));
         };
         let until = Some(Instant::now() + bucket_wait);
         let Some(chunk) = read_until(broker, &source, from, bytes_max, until).await? else {
             return Err(FetchFailure::Storage(SLOW_BUCKET.into()));
         };
+        charge.set_bytes(chunk.total);
         if self.demand.has_some && chunk.total > self.bytes_left {
             return Ok(None);
         }

@@ -6,10 +6,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use tokio::{
-    sync::OwnedSemaphorePermit,
-    time::{Instant, sleep, sleep_until, timeout_at},
-};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use walrus_admin_api::rack::Cause;
 use walrus_broker::partition::registry::Unavailable;
 use walrus_groups::GROUP_NAME_BYTES_MAX;
@@ -244,7 +241,7 @@ impl Exchange {
         session: &Session,
         deadline: Instant,
         builder: &mut ResponseBuilder<'_>,
-    ) -> Vec<OwnedSemaphorePermit> {
+    ) -> Vec<walrus_broker::pool::Charge> {
         let Self { frontend, head, request, .. } = self;
         let demand = Demand {
             member: Arc::clone(&session.member),

@@ -49,10 +49,21 @@ async fn producer(
     let given = given(request)?;
     let Some(id) = &request.transactional_id else {
         head.access.producer_id()?;
+        // A producer that has an id asks for another one to recover from an error.
+        if given.is_none() {
+            frontend.overload.admit_producer()?;
+        }
         return Ok(Producer { id: producer_id(frontend).await?, epoch: ProducerEpoch(0) });
     };
     head.access.transactional_id(id)?;
     check_available(frontend, Library::of(client))?;
+    if let Err(no_memory) = frontend.overload.admit_producer() {
+        let shard = frontend.transactions.shard(&frontend.broker, id).await;
+        let shard = shard.map_err(|why| Refusal::from(&why))?;
+        if matches!(shard.look(|coordinator| coordinator.describe(id).is_none()), Ok(true)) {
+            return Err(no_memory.into());
+        }
+    }
     let decided = decide(frontend, head, FENCED_SINCE, id, |coordinator, unused, at, out| {
         coordinator.init(id, given, request.transaction_timeout_ms, unused, at, out)
     });

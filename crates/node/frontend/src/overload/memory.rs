@@ -1,0 +1,100 @@
+//! Counts the state of clients for the memory budget, and tells each part when to reject more.
+
+use std::time::Duration;
+
+use walrus_admin_api::overload::{MemoryKind, MemoryUse};
+use walrus_host::process;
+use walrus_quotas::memory::{self, Budget, State};
+use walrus_types::TimestampMs;
+
+use crate::Frontend;
+
+/// While producers are short of memory, those that have written nothing for this long are forgotten.
+/// That is far longer than clients retry a batch, which is two minutes by default.
+const IDLE_PRODUCER: Duration = Duration::from_secs(15 * 60);
+
+fn cost(count: usize, bytes_each: u64) -> u64 {
+    u64::try_from(count).unwrap_or(u64::MAX).saturating_mul(bytes_each)
+}
+
+/// The bytes of the producers and of the partitions. This looks at every partition that the node
+/// leads.
+pub(super) fn of_partitions(
+    frontend: &Frontend,
+    forget_idle_at: Option<TimestampMs>,
+) -> (u64, u64) {
+    let broker = &frontend.broker;
+    let metadata = broker.metadata();
+    let mut producers = 0;
+    let mut replicas = 0;
+    for partition in broker.partitions().all() {
+        if let Some(now) = forget_idle_at {
+            partition.expire_producers(1_000 * IDLE_PRODUCER.as_secs(), now);
+        }
+        // This node follows about as many partitions of the others as they follow of its own.
+        let copies =
+            metadata.partition(partition.id()).map_or(1, |chain| chain.open().replicas.len());
+        producers += copies * partition.with_leader(|leader| leader.producers().len());
+        replicas += copies;
+    }
+    let partitions = cost(metadata.partitions_total(), memory::PARTITION_BYTES)
+        + cost(replicas, memory::REPLICA_BYTES);
+    (cost(producers, memory::PRODUCER_BYTES), partitions)
+}
+
+/// The budget, with the result of [`of_partitions`].
+pub(super) fn budget(frontend: &Frontend, (producers, partitions): (u64, u64)) -> Budget {
+    let config = &frontend.broker.config;
+    let (connections, encrypted) = frontend.clients.counts();
+    let mut groups = 0;
+    for shard in frontend.groups.loaded() {
+        groups += cost(shard.group_count(), memory::GROUP_BYTES);
+        groups += cost(shard.offset_count(), memory::OFFSET_BYTES);
+    }
+    let coordinators = frontend.transactions.loaded().into_iter();
+    let ids = coordinators.filter_map(|shard| shard.look(|all| all.list().len()).ok()).sum();
+    let bytes_of = |state| match state {
+        State::Connections => {
+            cost(connections, memory::CONNECTION_BYTES) + cost(encrypted, memory::ENCRYPTION_BYTES)
+        }
+        State::Groups => groups,
+        State::Producers => producers + cost(ids, memory::TRANSACTIONAL_ID_BYTES),
+        State::Sessions => cost(frontend.sessions.partitions(), memory::SESSION_PARTITION_BYTES),
+    };
+    Budget {
+        total: config.memory_budget.unwrap_or(u64::MAX),
+        buffers: config.memory_bytes_max(),
+        partitions,
+        states: State::ALL.map(bytes_of),
+        measured: process::anonymous_bytes(),
+    }
+}
+
+/// Connections and producers ask for themselves.
+pub(super) fn enforce(frontend: &Frontend, budget: &Budget) {
+    for shard in frontend.groups.loaded() {
+        shard.set_short_of_memory(budget.rejects(State::Groups));
+    }
+    frontend.sessions.set_short_of_memory(budget.rejects(State::Sessions));
+}
+
+pub(super) fn uses(frontend: &Frontend, budget: &Budget) -> Vec<MemoryUse> {
+    let overload = &frontend.overload;
+    let unlimited = |kind, bytes| MemoryUse { kind, bytes, is_rejected: false };
+    let mut uses = vec![
+        unlimited(MemoryKind::Records, frontend.broker.store.stats().unwritten_bytes),
+        unlimited(MemoryKind::Requests, overload.request_bytes()),
+        unlimited(MemoryKind::Responses, cost(overload.responses.used_bytes(), 1)),
+        unlimited(MemoryKind::Partitions, budget.partitions),
+    ];
+    for (state, bytes) in State::ALL.into_iter().zip(budget.states) {
+        let kind = match state {
+            State::Connections => MemoryKind::Connections,
+            State::Groups => MemoryKind::Groups,
+            State::Producers => MemoryKind::Producers,
+            State::Sessions => MemoryKind::Sessions,
+        };
+        uses.push(MemoryUse { kind, bytes, is_rejected: budget.rejects(state) });
+    }
+    uses
+}

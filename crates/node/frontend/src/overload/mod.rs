@@ -1,0 +1,76 @@
+//! Keeps one client from taking what all of them share: memory for requests and responses, CPU time,
+//! and the memory for connections, groups, producers and sessions. `docs/overload.md` has the rules.
+//!
+//! `accounts.rs` counts CPU time, `memory.rs` counts state, and `watch.rs` acts on both.
+
+pub(crate) mod accounts;
+mod memory;
+pub(crate) mod watch;
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+use walrus_admin_api::overload::NodeLoad;
+use walrus_broker::pool::Pool;
+use walrus_config::MemoryConfig;
+use walrus_quotas::memory::{Budget, State};
+use walrus_wire::kafka_protocol::error::ResponseError;
+
+use self::accounts::Accounts;
+use crate::{codes::Refusal, net::clients::Connection};
+
+#[derive(Debug)]
+pub struct Overload {
+    pub(crate) requests: Arc<Pool>,
+    pub(crate) responses: Arc<Pool>,
+    accounts: Accounts,
+    budget: Mutex<Budget>,
+    view: Mutex<NodeLoad>,
+}
+
+impl Overload {
+    /// Must be called in the runtime that serves the clients.
+    pub fn new(config: &MemoryConfig) -> Self {
+        Self {
+            requests: Pool::new(usize::try_from(config.requests_bytes_max).unwrap_or(usize::MAX)),
+            responses: Pool::new(config.answers_bytes_max),
+            accounts: Accounts::new(Handle::current().metrics().num_workers()),
+            budget: Mutex::default(),
+            view: Mutex::default(),
+        }
+    }
+
+    /// The load as of the last second.
+    pub fn view(&self) -> NodeLoad {
+        self.view.lock().clone()
+    }
+
+    /// Memory that requests in progress use, in bytes.
+    pub fn request_bytes(&self) -> u64 {
+        u64::try_from(self.requests.used_bytes()).unwrap_or(u64::MAX)
+    }
+
+    /// Joins a connection to the others of its client, once its first request has named that.
+    pub(crate) fn identify(&self, connection: &Connection) {
+        connection.open_account(|| {
+            let client_id = connection.client_id().unwrap_or_default();
+            self.accounts.of(connection.ip(), client_id, connection.number())
+        });
+    }
+
+    pub(crate) fn admits_connection(&self) -> bool {
+        !self.budget.lock().rejects(State::Connections)
+    }
+
+    /// # Errors
+    /// One that clients retry, while the node has no memory for a further producer.
+    pub(crate) fn admit_producer(&self) -> Result<(), Refusal> {
+        if !self.budget.lock().rejects(State::Producers) {
+            return Ok(());
+        }
+        let why = "the node has no memory for a further producer: make applications reuse their \
+                   producers, or give it more";
+        Err(Refusal::new(ResponseError::CoordinatorLoadInProgress, why))
+    }
+}

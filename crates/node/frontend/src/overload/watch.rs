@@ -1,0 +1,179 @@
+//! Measures the load of the node ten times a second, and acts on it.
+
+use std::{collections::VecDeque, sync::Arc, time::Duration};
+
+use tokio::time::{Instant, timeout_at};
+use tracing::{info, warn};
+use walrus_admin_api::overload::{COSTLIEST_MAX, NodeLoad};
+use walrus_broker::pool::{Holder, Pool};
+use walrus_host::process::{self, CpuPeriods};
+use walrus_quotas::memory::{Budget, State};
+
+use super::memory;
+use crate::{Frontend, net::clients::Connection, rejections::reasons};
+
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// The interval of all that looks at every client or partition.
+const SETTLE_EVERY: Duration = Duration::from_secs(1);
+/// The figures for operators cover this many of those intervals.
+const INTERVALS_SHOWN: usize = 10;
+/// A node whose timer fires so late on average makes its costly clients take turns.
+const LATE: Duration = Duration::from_millis(5);
+/// Turns last this long, because they are what makes the node punctual again.
+const TURNS_LAST: Duration = Duration::from_secs(5);
+/// When a pool is empty, a connection that has held its memory for this long without progress is
+/// closed.
+const STALL_MAX: Duration = Duration::from_secs(2);
+/// For how long its client is named.
+const STALLED_SHOWN: Duration = Duration::from_secs(60);
+
+/// One interval of [`SETTLE_EVERY`].
+#[derive(Debug, Clone, Copy)]
+struct Interval {
+    /// How late the timer has fired on average.
+    delay: Duration,
+    cpu_periods: Option<CpuPeriods>,
+}
+
+struct Watch {
+    frontend: Arc<Frontend>,
+    /// How late the timer was each time in the present interval.
+    delays: Vec<Duration>,
+    began: Instant,
+    intervals: VecDeque<Interval>,
+    late_at: Option<Instant>,
+    of_partitions: (u64, u64),
+    /// The clients of the connections that were closed last.
+    stalled: VecDeque<(Instant, String)>,
+}
+
+/// Runs until the node drains.
+pub(crate) async fn run(frontend: Arc<Frontend>) {
+    let mut watch = Watch {
+        frontend: Arc::clone(&frontend),
+        delays: Vec::new(),
+        began: Instant::now(),
+        intervals: VecDeque::new(),
+        late_at: None,
+        of_partitions: (0, 0),
+        stalled: VecDeque::new(),
+    };
+    watch.look_at_memory();
+    watch.settle();
+    loop {
+        let due = Instant::now() + LOOK_EVERY;
+        if timeout_at(due, frontend.broker.draining()).await.is_ok() {
+            return;
+        }
+        watch.delays.push(due.elapsed());
+        watch.close_stalled(&frontend.overload.requests, |connection| &connection.request_memory);
+        watch.close_stalled(&frontend.overload.responses, |connection| &connection.response_memory);
+        watch.look_at_memory();
+        if watch.began.elapsed() >= SETTLE_EVERY {
+            watch.settle();
+        }
+    }
+}
+
+impl Watch {
+    fn close_stalled(&mut self, pool: &Pool, holder: fn(&Connection) -> &Arc<Holder>) {
+        if !pool.take_was_empty() {
+            return;
+        }
+        for connection in self.frontend.clients.page(None, usize::MAX).0 {
+            if holder(&connection).stalled_for() < STALL_MAX || !connection.close() {
+                continue;
+            }
+            self.frontend.rejections.closed(connection.caller(), reasons::STALLED_CLIENT, None);
+            let client = format!(
+                "client {:?} at {}",
+                connection.client_id().unwrap_or_default(),
+                connection.ip()
+            );
+            if self.stalled.iter().all(|(_, known)| *known != client) {
+                warn!(%client, "connection closed: it held memory that others need, and made no progress");
+            }
+            self.stalled.retain(|(_, known)| *known != client);
+            self.stalled.push_front((Instant::now(), client));
+            self.stalled.truncate(COSTLIEST_MAX);
+        }
+    }
+
+    fn look_at_memory(&self) {
+        let budget = memory::budget(&self.frontend, self.of_partitions);
+        memory::enforce(&self.frontend, &budget);
+        let before = std::mem::replace(&mut *self.frontend.overload.budget.lock(), budget);
+        log_changes(&before, &budget);
+    }
+
+    /// Ends an interval.
+    fn settle(&mut self) {
+        let count = u32::try_from(self.delays.len()).unwrap_or(u32::MAX).max(1);
+        let delay = self.delays.drain(..).sum::<Duration>() / count;
+        if self.intervals.len() == INTERVALS_SHOWN {
+            self.intervals.pop_front();
+        }
+        self.intervals.push_back(Interval { delay, cpu_periods: process::cpu_periods() });
+        if delay >= LATE {
+            self.late_at = Some(Instant::now());
+        }
+        let is_late = self.late_at.is_some_and(|at| at.elapsed() < TURNS_LAST);
+        let Frontend { broker, overload, .. } = &*self.frontend;
+        let costliest = overload.accounts.settle(self.began.elapsed(), is_late);
+        self.began = Instant::now();
+
+        let budget = *overload.budget.lock();
+        let forget_idle_at = broker.time.retention().filter(|_| budget.rejects(State::Producers));
+        self.of_partitions = memory::of_partitions(&self.frontend, forget_idle_at);
+        self.stalled.retain(|(at, _)| at.elapsed() < STALLED_SHOWN);
+        let slowest = broker.peers.round_trips.slowest();
+        *overload.view.lock() = NodeLoad {
+            delay_ms: milliseconds(self.typical_delay()),
+            throttled_percent: self.throttled_percent(),
+            slowest_node: slowest.map(|(node, _)| node),
+            round_trip_ms: slowest.map_or(0, |(_, time)| milliseconds(time)),
+            lease_ms: milliseconds(broker.lease.ttl()),
+            budget_bytes: broker.config.memory_budget,
+            memory: memory::uses(&self.frontend, &budget),
+            costliest,
+            stalled: self.stalled.iter().map(|(_, client)| client.clone()).collect(),
+        };
+    }
+
+    /// The median of a whole window, so that one pause of the process or its start is no overload.
+    fn typical_delay(&self) -> Duration {
+        let mut delays: Vec<Duration> = self.intervals.iter().map(|one| one.delay).collect();
+        delays.resize(INTERVALS_SHOWN, Duration::ZERO);
+        delays.sort();
+        delays[(INTERVALS_SHOWN - 1) / 2]
+    }
+
+    fn throttled_percent(&self) -> Option<u64> {
+        let first = self.intervals.iter().find_map(|interval| interval.cpu_periods)?;
+        let last = self.intervals.back()?.cpu_periods?;
+        let is_whole_window = self.intervals.len() == INTERVALS_SHOWN;
+        let all = last.all.saturating_sub(first.all);
+        let throttled = last.throttled.saturating_sub(first.throttled);
+        (100 * throttled).checked_div(all).filter(|_| is_whole_window)
+    }
+}
+
+fn log_changes(before: &Budget, now: &Budget) {
+    for (state, bytes) in State::ALL.into_iter().zip(now.states) {
+        match (before.rejects(state), now.rejects(state)) {
+            (false, true) => warn!(
+                ?state,
+                bytes,
+                budget_bytes = now.total,
+                next = "walrusctl cluster health",
+                "the node is short of memory, and rejects more of this kind"
+            ),
+            (true, false) => info!(?state, bytes, "the node has memory for this kind again"),
+            (false, false) | (true, true) => {}
+        }
+    }
+}
+
+fn milliseconds(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
