@@ -14,11 +14,13 @@ use std::{
 };
 
 use anyhow::{Context as _, Result};
+use tokio::runtime::{Handle, Runtime};
 use tracing::{error, info, warn};
 use walrus_broker::{
     clock::{Clock, Timekeeper},
     counters::Metrics,
     peer::PeerIdentity,
+    runtimes::Runtimes,
     tasks::Tasks,
 };
 use walrus_config::Config;
@@ -93,6 +95,9 @@ pub async fn live(
     observer: impl Fn(&Arc<Operator>) + Send + Sync + 'static,
 ) -> Result<()> {
     let mut begun = Instant::now();
+    let control =
+        ControlRuntime::start().context("cannot start the thread of the control plane")?;
+    let runtimes = Runtimes { control: control.handle(), data: Handle::current() };
     let systemd = Systemd::from_env();
     tokio::spawn(systemd.clone().feed_watchdog());
     let certificates = Certificates::load(&config)?;
@@ -111,6 +116,7 @@ pub async fn live(
         certificates: certificates.as_ref(),
         provider: &provider,
         systemd: &systemd,
+        runtimes: &runtimes,
         observer: &observer,
     };
     while serve(lasting, begun, &mut signals).await? == Ended::Fenced {
@@ -118,6 +124,29 @@ pub async fn live(
         begun = Instant::now();
     }
     Ok(())
+}
+
+/// Runs until it is dropped, which a task of another runtime may do.
+struct ControlRuntime(Option<Runtime>);
+
+impl ControlRuntime {
+    fn start() -> std::io::Result<Self> {
+        let runtime =
+            walrus_host::runtime().worker_threads(1).thread_name("walrus-control").build()?;
+        Ok(Self(Some(runtime)))
+    }
+
+    fn handle(&self) -> Handle {
+        self.0.as_ref().expect("only the drop takes it").handle().clone()
+    }
+}
+
+impl Drop for ControlRuntime {
+    fn drop(&mut self) {
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
+        }
+    }
 }
 
 /// Why the node ended.
@@ -137,11 +166,12 @@ struct Lasting<'a> {
     certificates: Option<&'a Certificates>,
     provider: &'a Arc<Provider>,
     systemd: &'a Systemd,
+    runtimes: &'a Runtimes,
     observer: &'a (dyn Fn(&Arc<Operator>) + Sync),
 }
 
 async fn serve(lasting: Lasting<'_>, begun: Instant, signals: &mut Signals) -> Result<Ended> {
-    let Lasting { config, metrics, certificates, provider, systemd, observer } = lasting;
+    let Lasting { config, metrics, certificates, provider, systemd, runtimes, observer } = lasting;
     if !config.cluster.expects_others() && !config.cluster.new {
         founding::check(&config.node.data_dir, config.node.id)?;
     }
@@ -172,6 +202,7 @@ async fn serve(lasting: Lasting<'_>, begun: Instant, signals: &mut Signals) -> R
         ports.peers,
         who(config, &data_dir),
         certificates.map(|all| Arc::clone(&all.peers)),
+        runtimes.clone(),
     );
     let clock = Clock::start();
     let time = Timekeeper::start(clock, data_dir.path());

@@ -21,6 +21,7 @@ use walrus_broker::{
     peer::{PeerIdentity, PeerTls, Peers, server},
     peer_node::PeerNode,
     quarantine::Listing,
+    runtimes::{Runtimes, run_on},
     tasks::Tasks,
 };
 use walrus_config::{Config, HostPort};
@@ -60,8 +61,10 @@ impl PeerPort {
         door: Result<TcpListener, ListenError>,
         me: PeerIdentity,
         tls: Option<Arc<PeerTls>>,
+        runtimes: Runtimes,
     ) -> Self {
         let peers = Peers::with_tls(me, tls.clone());
+        peers.set_runtimes(runtimes);
         let tasks = Tasks::default();
         let node = PeerNode::new(Arc::clone(&peers));
         let door = door.and_then(|listener| {
@@ -281,16 +284,18 @@ impl<'a> Startup<'a> {
         let ours = walrus_raft::Identity { storage: identity.storage, cluster: identity.cluster };
         let dir = self.data_dir.raft_meta();
         let transport: Arc<dyn Transport> = Arc::<Peers>::clone(&self.peer_port.peers);
+        let control = self.peer_port.peers.runtimes().control;
         let open = || {
             let disk = Arc::clone(&self.disk);
-            MetadataNode::open(
+            let opening = MetadataNode::open(
                 disk,
                 &dir,
                 ours,
                 start.clone(),
                 Arc::clone(&transport),
                 config.clone(),
-            )
+            );
+            run_on(&control, opening)
         };
         match open().await {
             Err(why @ OpenError::SetBack) => Err(own_metadata::refusal(self.data_dir, &why)),

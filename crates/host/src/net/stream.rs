@@ -100,16 +100,18 @@ impl TcpStream {
     ///
     /// When a process is killed, Linux closes its descriptors from the highest number down. The other
     /// end of this one notices the end of the process before clients do.
-    pub fn close_first(self) -> io::Result<Self> {
-        /// Above the descriptors of clients and files with default settings.
-        const HIGH: u64 = 12_288;
-        /// Descriptors left above it when the limit is lower.
-        const ROOM: u64 = 512;
-        let Either::Real(stream) = &self.0 else { return Ok(self) };
-        let allowed = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-        let min = i32::try_from(allowed.saturating_sub(ROOM).min(HIGH)).unwrap_or(0);
-        let high = rustix::io::fcntl_dupfd_cloexec(stream, min)?;
-        Ok(Self(Either::Real(tokio::net::TcpStream::from_std(high.into())?)))
+    pub fn close_first(mut self) -> io::Result<Self> {
+        self.move_to_current_runtime()?;
+        Ok(self)
+    }
+
+    /// From now on the runtime of the calling task watches the socket. It gets another descriptor,
+    /// as by [`TcpStream::close_first`].
+    pub fn move_to_current_runtime(&mut self) -> io::Result<()> {
+        if let Either::Real(stream) = &mut self.0 {
+            *stream = with_high_descriptor(stream)?;
+        }
+        Ok(())
     }
 
     /// Waits for bytes and copies them. They stay for the next read.
@@ -157,6 +159,17 @@ impl TcpStream {
         let Either::Real(stream) = &self.0 else { return None };
         Some(stream.as_raw_fd())
     }
+}
+
+fn with_high_descriptor(stream: &tokio::net::TcpStream) -> io::Result<tokio::net::TcpStream> {
+    /// Above the descriptors of clients and files with default settings.
+    const HIGH: u64 = 12_288;
+    /// Descriptors left above it when the limit is lower.
+    const ROOM: u64 = 512;
+    let allowed = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    let min = i32::try_from(allowed.saturating_sub(ROOM).min(HIGH)).unwrap_or(0);
+    let high = rustix::io::fcntl_dupfd_cloexec(stream, min)?;
+    tokio::net::TcpStream::from_std(high.into())
 }
 
 impl OwnedReadHalf {

@@ -106,6 +106,17 @@ impl Stream {
         }
     }
 
+    /// See [`TcpStream::move_to_current_runtime`].
+    ///
+    /// # Errors
+    /// Those of the system.
+    pub fn move_to_current_runtime(&mut self) -> io::Result<()> {
+        match self {
+            Self::Plain(stream) => stream.move_to_current_runtime(),
+            Self::Tls(stream) => stream.get_mut().0.tcp.move_to_current_runtime(),
+        }
+    }
+
     /// Both directions, for two tasks.
     pub fn into_split(self) -> (ReadHalf, WriteHalf) {
         match self {

@@ -52,6 +52,7 @@ pub mod rack_counters;
 pub mod replica;
 mod retention_stats;
 pub mod rpc;
+pub mod runtimes;
 mod schemas;
 mod scrub;
 mod scrub_stats;

@@ -32,6 +32,7 @@ use crate::{
         server::{PeerHandler, ReplySender},
     },
     replica::{Replicas, messages},
+    runtimes::Runtimes,
 };
 
 /// How long a joining broker waits for one response.
@@ -297,6 +298,10 @@ impl fmt::Debug for PeerNode {
 }
 
 impl PeerHandler for PeerNode {
+    fn runtimes(&self) -> Runtimes {
+        self.peers.runtimes()
+    }
+
     fn welcome(&self, hello: &Hello) -> Welcome {
         self.judge(&hello.from)?;
         self.peers.note(hello.from);

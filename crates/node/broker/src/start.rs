@@ -18,7 +18,8 @@ use crate::{
 /// Starts them. They end when the broker drains.
 pub fn start(broker: &Arc<Broker>, tasks: &Tasks) {
     tasks.spawn("apply metadata", apply_metadata::run(Arc::clone(broker)));
-    tasks.spawn("controller", broker_cluster::run(Arc::clone(broker)));
+    let control = broker.peers.runtimes().control;
+    tasks.spawn_on(&control, "controller", broker_cluster::run(Arc::clone(broker)));
     tasks.spawn("probe followers", contact::run(Arc::clone(broker)));
     tasks.spawn("confirm copies", confirm::run(Arc::clone(broker)));
     tasks.spawn("monitor", monitor::run(Arc::clone(broker)));

@@ -11,7 +11,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use tokio::{sync::watch, task::AbortHandle};
+use tokio::{runtime::Handle, sync::watch, task::AbortHandle};
 
 /// An aborted task ends at its next await, which all of them reach soon.
 const BROKEN_OFF_MAX: Duration = Duration::from_secs(2);
@@ -53,12 +53,22 @@ impl Tasks {
     /// Starts a task, which must end soon after [`Stopping::requested`]. [`Tasks::panicked`]
     /// reports a panic.
     pub fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_on(&Handle::current(), name, task);
+    }
+
+    /// As [`Tasks::spawn`], on this runtime.
+    pub fn spawn_on(
+        &self,
+        runtime: &Handle,
+        name: &'static str,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) {
         let id = self.0.next.fetch_add(1, Relaxed);
         self.0.running.lock().insert(id, Running { name, abort: None });
         self.0.count.send_modify(|count| *count += 1);
         // Created before the task runs and dropped with it, even on a panic.
         let entry = Entry { tasks: self.clone(), id, name };
-        let handle = tokio::spawn(async move {
+        let handle = runtime.spawn(async move {
             let _entry = entry;
             task.await;
         });

@@ -36,6 +36,7 @@ use crate::{
         messages as members,
         messages::{CopyOrder, CopyReply, FenceReply, FenceRequest, RepairOrder, RepairReply},
     },
+    runtimes::run_on,
 };
 
 /// Timeout for a replica to copy missing records.
@@ -110,6 +111,14 @@ impl BrokerCluster {
         Ok(asked?.1)
     }
 
+    /// Carries out a request to this broker itself, on the runtime of its partitions.
+    async fn here<F>(&self, work: impl FnOnce(Arc<Broker>) -> F) -> F::Output
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        run_on(&self.0.peers.runtimes().data, work(Arc::clone(&self.0))).await
+    }
+
     fn identity(&self) -> PeerIdentity {
         self.0.peers.me()
     }
@@ -178,7 +187,7 @@ impl Cluster for BrokerCluster {
         let Fencing { fenced, index, segments } = fencing;
         let request = FenceRequest { fenced, index, segments };
         let reply: FenceReply = if node == self.0.identity.node {
-            self.0.replicas.fence(request).await?
+            self.here(|broker| async move { broker.replicas.fence(request).await }).await?
         } else {
             let body = members::encode(&request);
             let how = (Lane::Control, Subject::Fence);
@@ -199,7 +208,7 @@ impl Cluster for BrokerCluster {
             to,
         };
         let reply: CopyReply = if to_member.node == self.0.identity.node {
-            self.0.replicas.copy(order).await?
+            self.here(|broker| async move { broker.replicas.copy(order).await }).await?
         } else {
             let how = (Lane::Copy, Subject::Copy);
             let body = members::encode(&order);
@@ -210,7 +219,7 @@ impl Cluster for BrokerCluster {
 
     async fn repair(&self, node: NodeId, order: RepairOrder) -> Result<RepairReply, PeerError> {
         if node == self.0.identity.node {
-            return self.0.replicas.repair(order).await;
+            return self.here(|broker| async move { broker.replicas.repair(order).await }).await;
         }
         let how = (Lane::Copy, Subject::Repair);
         let body = members::encode(&order);
@@ -219,7 +228,7 @@ impl Cluster for BrokerCluster {
 
     async fn order(&self, node: NodeId, orders: Orders) -> Result<(), PeerError> {
         if node == self.0.identity.node {
-            carry_out(&self.0, orders).await;
+            self.here(|broker| async move { carry_out(&broker, orders).await }).await;
             return Ok(());
         }
         let how = (Lane::Control, Subject::Roll);

@@ -31,4 +31,5 @@ pub(crate) mod state;
 pub(crate) mod term;
 pub mod times;
 
+pub(crate) use seal::whole;
 pub use state::{ControllerState, FailedRepair};

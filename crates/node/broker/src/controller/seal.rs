@@ -436,7 +436,7 @@ fn broker_epochs(metadata: &Metadata) -> BTreeMap<NodeId, BrokerEpoch> {
 }
 
 /// The result of a task; a panic continues here.
-pub(super) fn whole<T>(joined: Result<T, JoinError>) -> T {
+pub(crate) fn whole<T>(joined: Result<T, JoinError>) -> T {
     match joined {
         Ok(brought) => brought,
         Err(why) => match why.try_into_panic() {

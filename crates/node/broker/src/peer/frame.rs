@@ -10,6 +10,7 @@ use std::{
 };
 
 use bytes::{Buf as _, BufMut as _, Bytes};
+use tokio::io::AsyncReadExt as _;
 use tokio::{
     io::{AsyncWrite as _, AsyncWriteExt as _},
     sync::mpsc,
@@ -266,6 +267,16 @@ impl PeerReader {
         let subject = body.get_u8();
         Ok(Some(Incoming { kind, number, subject, body, charge }))
     }
+}
+
+/// The body of the first frame, if that is a hello. No byte behind it is read.
+pub(crate) async fn read_hello(stream: &mut walrus_tls::Stream) -> Option<Bytes> {
+    let mut length = [0; LENGTH_BYTES];
+    stream.read_exact(&mut length).await.ok()?;
+    let Ok(Measure::Frame(bytes)) = measure(&length, GREETING_BYTES_MAX) else { return None };
+    let mut frame = vec![0; bytes - LENGTH_BYTES];
+    stream.read_exact(&mut frame).await.ok()?;
+    (Kind::from_code(frame[0]) == Some(Kind::Hello)).then(|| Bytes::from(frame).slice(HEAD_BYTES..))
 }
 
 fn measure(bytes: &[u8], bytes_max: usize) -> Result<Measure, FrameError> {

@@ -6,7 +6,7 @@ mod connect;
 use std::{
     collections::{BTreeMap, HashMap},
     sync::{
-        Arc, Weak,
+        Arc, OnceLock, Weak,
         atomic::{AtomicU16, AtomicU64, Ordering},
     },
     time::Duration,
@@ -38,6 +38,7 @@ use super::{
 use crate::{
     pool::Pool,
     rack_counters::{RackCounters, SharedLocality},
+    runtimes::Runtimes,
 };
 
 /// Connections to other brokers; a cluster needs far fewer.
@@ -71,6 +72,7 @@ pub struct Peers {
     pub(crate) racks: RackCounters,
     pub(crate) routes: Routes,
     pub round_trips: Arc<RoundTrips>,
+    runtimes: OnceLock<Runtimes>,
 }
 
 /// A connection slot.
@@ -115,7 +117,17 @@ impl Peers {
             racks: RackCounters::default(),
             routes: Routes::default(),
             round_trips: Arc::default(),
+            runtimes: OnceLock::new(),
         })
+    }
+
+    /// Sets where connections run. Only the first call has an effect.
+    pub fn set_runtimes(&self, runtimes: Runtimes) {
+        drop(self.runtimes.set(runtimes));
+    }
+
+    pub fn runtimes(&self) -> Runtimes {
+        self.runtimes.get().cloned().unwrap_or_else(Runtimes::shared)
     }
 
     /// From now on, refuses brokers that do not support this feature level.
@@ -335,7 +347,7 @@ impl Peers {
             let peers = self.own.upgrade().ok_or_else(|| not_sent(&"this broker is stopping"))?;
             let at = host.to_owned();
             // An attempt that outlasts its request continues in the background, for the next one.
-            let connecting = tokio::spawn(async move {
+            let connecting = self.runtimes().of(lane).spawn(async move {
                 let opened = match expected {
                     Some(storage) => peers.open_to(me, (&at, port), storage, lane).await?,
                     None => peers.open(me, &at, port, lane).await?,

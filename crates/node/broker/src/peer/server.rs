@@ -27,11 +27,16 @@ use super::{
         self, INCOMING_BYTES_MAX, Incoming, Kind, Outgoing, PeerReader, QUEUE_MAX, Subject,
         TOGETHER_MAX,
     },
-    hello::{self, Hello, PeerIdentity, Welcome},
+    hello::{self, Hello, HelloRefusal, PeerIdentity, Welcome},
     misdirected_clients::{FIRST_BYTES, MisdirectedClients},
     tls::PeerTls,
 };
-use crate::{own_flush::with_own_flush, pool::Pool, tasks::Tasks};
+use crate::{
+    own_flush::with_own_flush,
+    pool::Pool,
+    runtimes::{Runtimes, run_on},
+    tasks::Tasks,
+};
 
 /// Connections from other brokers; each opens one for each lane, and up to eight for appends.
 const CONNECTIONS_MAX: usize = 4096;
@@ -46,6 +51,11 @@ pub const REPLY_BYTES_MAX: usize = 16 << 20;
 
 /// Handles what arrives on the peer port.
 pub trait PeerHandler: Send + Sync + 'static {
+    /// Where connections and requests run.
+    fn runtimes(&self) -> Runtimes {
+        Runtimes::shared()
+    }
+
     /// Accepts or refuses a connection.
     fn welcome(&self, hello: &Hello) -> Welcome;
 
@@ -205,7 +215,7 @@ async fn accept_all(
                     if let Some(stream) = stream
                         && !is_stranger(&stream, address, &misdirected).await
                     {
-                        serve(stream, address, handler, budget).await;
+                        begin(stream, address, handler, budget).await;
                     }
                     drop(place);
                 });
@@ -218,7 +228,7 @@ async fn accept_all(
     }
 }
 
-/// Whether a client connected instead of a broker. [`greet`] closes connections without data.
+/// Whether a client connected instead of a broker. [`begin`] closes connections without data.
 async fn is_stranger(
     stream: &Stream,
     address: SocketAddr,
@@ -232,8 +242,33 @@ async fn is_stranger(
     }
 }
 
+/// Reads the hello, and serves the connection on the runtime of its lane.
+async fn begin(
+    mut stream: Stream,
+    address: SocketAddr,
+    handler: Arc<dyn PeerHandler>,
+    budget: Arc<Pool>,
+) {
+    let Ok(Some(first)) = tokio::time::timeout(HELLO_MAX, frame::read_hello(&mut stream)).await
+    else {
+        return debug!(%address, "connection to the peer port is not from a broker");
+    };
+    let hello = Hello::decode(&first);
+    if !hello.as_ref().is_ok_and(|hello| hello.lane == Lane::Control) {
+        return serve(stream, hello, address, handler, budget).await;
+    }
+    run_on(&handler.runtimes().control, async move {
+        match stream.move_to_current_runtime() {
+            Ok(()) => serve(stream, hello, address, handler, budget).await,
+            Err(error) => warn!(%error, "cannot set up a broker connection"),
+        }
+    })
+    .await;
+}
+
 async fn serve(
     stream: Stream,
+    hello: Result<Hello, HelloRefusal>,
     address: SocketAddr,
     handler: Arc<dyn PeerHandler>,
     budget: Arc<Pool>,
@@ -246,7 +281,7 @@ async fn serve(
     let mut writer = JoinSet::new();
     writer.spawn(write(write_half, frames, EndReplies(back.clone())));
     let mut written = None;
-    if let Some(Hello { from, lane, .. }) = greet(&mut reader, &queue, address, &*handler).await {
+    if let Some(Hello { from, lane, .. }) = greet(hello, &queue, address, &*handler).await {
         reader.greeted(lane);
         handler.accepted(from, lane, address.ip());
         let _said = ReportEnded { handler: Arc::clone(&handler), from, lane };
@@ -296,20 +331,11 @@ async fn write(
 
 /// The handshake. Returns `None` when the connection is refused.
 async fn greet(
-    reader: &mut PeerReader,
+    hello: Result<Hello, HelloRefusal>,
     queue: &mpsc::Sender<Outgoing>,
     address: SocketAddr,
     handler: &dyn PeerHandler,
 ) -> Option<Hello> {
-    let first = match tokio::time::timeout(HELLO_MAX, reader.next()).await {
-        Ok(Ok(Some(frame))) if frame.kind == Kind::Hello => frame,
-        Ok(Ok(Some(_)) | Err(_)) | Err(_) => {
-            debug!(%address, "connection to the peer port is not from a broker");
-            return None;
-        }
-        Ok(Ok(None)) => return None,
-    };
-    let hello = Hello::decode(&first.body);
     let welcome = hello.clone().and_then(|hello| handler.welcome(&hello));
     if let Err(why) = &welcome {
         warn!(%address, %why, "rejected a broker's connection");
@@ -329,6 +355,7 @@ async fn answer_all(
 ) {
     // Aborted with the connection: nobody would receive the responses.
     let mut under_way = JoinSet::new();
+    let data = handler.runtimes().data;
     loop {
         let Incoming { kind, number, subject, body, charge } = match reader.next().await {
             Ok(Some(frame)) => frame,
@@ -357,12 +384,18 @@ async fn answer_all(
         }
         let answering = handler.answer(from, subject, body);
         let queue = queue.clone();
-        under_way.spawn(async move {
+        let task = async move {
             let body = answering.await;
             drop(charge);
             // The connection may be closed.
             drop(queue.send(Outgoing::new(Kind::Answer, number, None, body)).await);
-        });
+        };
+        // These two come on the controller's connection, but their work is that of partitions.
+        if matches!(subject, Subject::Fence | Subject::Roll) {
+            under_way.spawn_on(task, &data);
+        } else {
+            under_way.spawn(task);
+        }
     }
 }
 

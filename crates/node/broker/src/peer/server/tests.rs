@@ -7,7 +7,7 @@ use walrus_replication::Refusal;
 use walrus_types::{BrokerEpoch, ClusterId, Epoch, NodeId, StorageId, TopicPartition};
 
 use super::*;
-use crate::peer::{AppendAnswer, HelloRefusal, Peers, append::decode_answers};
+use crate::peer::{AppendAnswer, Peers, append::decode_answers};
 
 const SOON: Duration = Duration::from_secs(10);
 
