@@ -138,3 +138,20 @@ tests:
               summary: "A transaction holds consumers back at a"
               next: "walrusctl txn list"
               runbook: docs/runbooks.md#walrustransactionopen
+  - interval: 1m
+    input_series:
+      - series: 'walrus_health_finding{job="walrus",code="overloaded",subject="n2",severity="warning"}'
+        values: '_x10 1x29'
+      - series: 'walrus_health_finding{job="walrus",code="overloaded",subject="n3",severity="note"}'
+        values: '1x40'
+    alert_rule_test:
+      - {eval_time: 10m, alertname: WalrusOverloaded, exp_alerts: []}
+      - {eval_time: 35m, alertname: WalrusFinding, exp_alerts: []}
+      - eval_time: 35m
+        alertname: WalrusOverloaded
+        exp_alerts:
+          - exp_labels: {job: walrus, severity: warning, subject: n2}
+            exp_annotations:
+              summary: "n2 is short of CPU time or memory"
+              next: "walrusctl cluster health"
+              runbook: docs/runbooks.md#walrusoverloaded

@@ -98,3 +98,10 @@ impl NodeLoad {
         shown.collect::<Vec<_>>().join(", ")
     }
 }
+
+impl std::fmt::Display for ClientCost {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { client_id, address, percent } = self;
+        write!(f, "client {client_id:?} at {address} takes {percent} % of a thread")
+    }
+}

@@ -42,9 +42,7 @@ fn cpu(node: NodeId, load: &NodeLoad) -> Option<Finding> {
         let what = format!("{what}, and no client takes much of it");
         return Some(warning(FindingCode::Overloaded, node, what).next(more));
     };
-    let named = costly.iter().map(|ClientCost { client_id, address, percent }| {
-        format!("client {client_id:?} at {address} takes {percent} % of a thread")
-    });
+    let named = costly.iter().map(ToString::to_string);
     let what = format!("{what}; {}", named.collect::<Vec<_>>().join(", "));
     let next = format!(
         "{more}, or give that client the quota request_percentage={}: walrusctl quota set --help",

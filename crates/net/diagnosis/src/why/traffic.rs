@@ -188,6 +188,7 @@ pub fn node(entry: &NodeEntry, usage: Option<&[Usage; 2]>, health: &ClusterHealt
             stats.disk.map_or_else(|| "?".to_owned(), |disk| Size(disk.free_bytes).to_string());
         let uptime = lasting(stats.uptime_ms);
         facts.push(format!("version {}, up for {uptime}, {free} free", stats.version));
+        facts.extend(stats.load.iter().flat_map(load_facts));
     }
     if let Some([now, minutes]) = usage {
         facts.extend(figures(now, minutes));
@@ -197,6 +198,18 @@ pub fn node(entry: &NodeEntry, usage: Option<&[Usage; 2]>, health: &ClusterHealt
         facts.extend(tests(entry.node.node, health));
     }
     explained(concerning(health, |other| *other == object), without_finding, facts)
+}
+
+/// Where the memory of a node is, and which clients take its CPU time.
+fn load_facts(load: &walrus_admin_api::overload::NodeLoad) -> Vec<String> {
+    let mut facts = Vec::new();
+    let uses = load.memory_text();
+    if !uses.is_empty() {
+        let budget = load.budget_bytes.map(|bytes| format!(" of {}", Size(bytes)));
+        facts.push(format!("memory{}: {uses}", budget.unwrap_or_default()));
+    }
+    facts.extend(load.costliest.iter().map(ToString::to_string));
+    facts
 }
 
 /// The results of the tests that nodes have run against `node`, a line each.

@@ -129,6 +129,44 @@ pub(super) const CLIENTS: &[Family] = &[
         "Memory that requests in progress hold",
         |node, out| out.known(node.facts.request_bytes),
     ),
+    Family::gauge(
+        "walrus_memory_budget_bytes",
+        "The memory limit of the control group, or else the memory of the machine",
+        |node, out| out.known(node.facts.load.as_ref().and_then(|load| load.budget_bytes)),
+    ),
+    Family::gauge(
+        "walrus_memory_used_bytes",
+        "Memory by its use; that of partitions and of the state of clients is estimated from counts",
+        |node, out| {
+            for used in node.facts.load.iter().flat_map(|load| &load.memory) {
+                out.of(&[used.kind.name()], used.bytes);
+            }
+        },
+    )
+    .by(&["kind"]),
+    Family::gauge(
+        "walrus_runtime_delay_seconds",
+        "How long work has typically waited for a thread in the last 10 seconds",
+        |node, out| out.known(node.facts.load.as_ref().map(|load| load.delay_ms as f64 / 1e3)),
+    ),
+    Family::gauge(
+        "walrus_cpu_throttled_ratio",
+        "Share of the periods of the last 10 seconds in which the CPU quota was used up",
+        |node, out| {
+            let percent = node.facts.load.as_ref().and_then(|load| load.throttled_percent);
+            out.known(percent.map(|percent| percent as f64 / 100.0));
+        },
+    ),
+    Family::gauge(
+        "walrus_peer_round_trip_seconds",
+        "The longest round trip to another node in the last 10 seconds",
+        |node, out| out.known(node.facts.load.as_ref().map(|load| load.round_trip_ms as f64 / 1e3)),
+    ),
+    Family::gauge(
+        "walrus_lease_duration_seconds",
+        "The present duration of the node's lease, which delays stretch",
+        |node, out| out.known(node.facts.load.as_ref().map(|load| load.lease_ms as f64 / 1e3)),
+    ),
 ];
 
 fn produced(node: &Scrape<'_>, out: &mut Samples<'_>) {
