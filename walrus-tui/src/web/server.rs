@@ -1,6 +1,6 @@
 //! Accepts connections, and reads and writes HTTP on them.
 
-use std::{convert::Infallible, io, net::IpAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, convert::Infallible, io, net::IpAddr, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full, Limited, StreamBody, combinators::UnsyncBoxBody};
@@ -27,6 +27,10 @@ use super::{
 
 /// A browser opens up to six. Further connections wait until one has ended.
 const CONNECTIONS_MAX: usize = 512;
+/// So many places are kept for addresses with at most [`FEW_CONNECTIONS`]. One address may have all
+/// the others, because it can be that of a proxy.
+const CONNECTIONS_KEPT: usize = 128;
+const FEW_CONNECTIONS: usize = 16;
 /// The time for a handshake, for the head of a request, for its body, and between two requests.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 /// A connection ends after this time, also if its client never reads the response.
@@ -58,6 +62,8 @@ type Sent = hyper::Response<UnsyncBoxBody<Bytes, io::Error>>;
 pub(super) async fn run(listener: TcpListener, tls: Option<Arc<Acceptor>>, site: Arc<Site>) -> ! {
     drop(tokio::spawn(upkeep(tls.clone(), Arc::clone(&site))));
     let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    // Each connection holds a clone of the entry of its address.
+    let mut addresses: BTreeMap<IpAddr, Arc<()>> = BTreeMap::new();
     loop {
         let place = Arc::clone(&places).acquire_owned().await;
         let Ok((stream, from)) = listener.accept().await else {
@@ -65,6 +71,13 @@ pub(super) async fn run(listener: TcpListener, tls: Option<Arc<Acceptor>>, site:
             sleep(Duration::from_millis(100)).await;
             continue;
         };
+        addresses.retain(|_, open| Arc::strong_count(open) > 1);
+        let of_address = addresses.entry(from.ip()).or_default();
+        let has_many = Arc::strong_count(of_address) > FEW_CONNECTIONS;
+        if has_many && places.available_permits() < CONNECTIONS_KEPT {
+            continue;
+        }
+        let place = (place, Arc::clone(of_address));
         let served = connection(stream, from.ip(), tls.clone(), Arc::clone(&site));
         drop(tokio::spawn(async move {
             // A connection that fails concerns only its client.

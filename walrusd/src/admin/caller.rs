@@ -118,7 +118,10 @@ fn no_role(principal: &str) -> ApiError {
 
 /// Passwords that were right a moment ago, by the digest of the header.
 #[derive(Debug, Default)]
-pub(super) struct Remembered(Mutex<BTreeMap<[u8; 32], Known>>);
+pub(super) struct Remembered {
+    right: Mutex<BTreeMap<[u8; 32], Known>>,
+    attempts: Mutex<super::attempts::Attempts>,
+}
 
 /// When the password was checked, with the users of that moment.
 type Known = (Instant, Arc<Security>, String);
@@ -133,16 +136,24 @@ impl Remembered {
     ) -> Option<String> {
         let digest = login::token_digest(encoded);
         let users = operator.frontend.users();
-        if let Some((at, seen, name)) = self.0.lock().get(&digest)
+        if let Some((at, seen, name)) = self.right.lock().get(&digest)
             && at.elapsed() < REMEMBERED
             && Arc::ptr_eq(seen, &users.security)
         {
             return Some(name.clone());
         }
         let (name, password) = login::basic(encoded)?;
-        let checked = login::check_password(&users, &name, password).await;
-        checked.inspect_err(|why| operator.frontend.login_failed(address, None, port, why)).ok()?;
-        let mut all = self.0.lock();
+        let wait = self.attempts.lock().take_turn(address, &name, Instant::now());
+        if !wait.is_zero() {
+            tokio::time::sleep(wait).await;
+        }
+        if let Err(why) = login::check_password(&users, &name, password).await {
+            self.attempts.lock().failed(address, &name, Instant::now());
+            operator.frontend.login_failed(address, None, port, &why);
+            return None;
+        }
+        self.attempts.lock().succeeded(address, &name);
+        let mut all = self.right.lock();
         all.retain(|_, (at, ..)| at.elapsed() < REMEMBERED);
         if all.len() < REMEMBERED_MAX {
             all.insert(digest, (Instant::now(), users.security, name.clone()));

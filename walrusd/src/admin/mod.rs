@@ -7,6 +7,7 @@
 //! broker.
 //! Read next: `../health.rs`, then `routes.rs`, then `v1/mod.rs`.
 
+mod attempts;
 mod bootstrap;
 mod caller;
 mod guard;
