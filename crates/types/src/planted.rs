@@ -92,15 +92,15 @@ pub const OF_DAMAGED_FILES: [(&str, &str); 28] = [
 ];
 
 /// Bugs that only slow or overloaded machines show.
-pub const OF_OVERLOAD: [(&str, &str); 3] = [
+const OF_OVERLOAD: [(&str, &str); 3] = [
     ("late-answers-dropped", "the answer to a heartbeat of Raft counts only within 100 ms"),
     ("late-votes-dropped", "a vote counts only within 225 ms"),
     ("all-partitions-probed", "a node without a controller probes every partition all the time"),
 ];
 
 /// The planted bugs that `walrus-simulation planted` must find, in groups, each with its effect.
-pub const OF_SIMULATION: [&[(&str, &str)]; 4] =
-    [&ONCE_REAL, &OF_NODES, &OF_COMPONENTS, &OF_DAMAGED_FILES];
+pub const OF_SIMULATION: [&[(&str, &str)]; 5] =
+    [&ONCE_REAL, &OF_NODES, &OF_COMPONENTS, &OF_DAMAGED_FILES, &OF_OVERLOAD];
 
 /// `WALRUS_PLANTED` names a bug that nodes cannot have.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -114,7 +114,9 @@ impl fmt::Display for Rule {
             Self::Protocol => "every response is one that a client can handle",
             Self::DerivedState => "derived state is a function of the log",
             Self::Readable => "what a running node has is readable",
-            Self::SlowIsNotDead => "while a majority answers within the bounds, a controller exists",
+            Self::SlowIsNotDead => {
+                "while a majority answers within the bounds, a controller exists"
+            }
             Self::LoadReturns => "after a fault, the load returns to its former level",
             Self::RolesMove => "a node that nobody can reach gives up its roles",
             Self::Recovery => "after the faults, every client makes progress",

@@ -43,7 +43,9 @@ pub(super) async fn play(
     site.calm().await?;
     act.took_effect(&[]);
     match strain {
-        Strain::Delays { round_trip_ms, flush_ms } => delays(&site, round_trip_ms, flush_ms).await?,
+        Strain::Delays { round_trip_ms, flush_ms } => {
+            delays(&site, round_trip_ms, flush_ms).await?;
+        }
         Strain::CpuLimit { headroom, pause_ms } => cpu_limit(&site, headroom, pause_ms).await?,
     }
     site.close().await
@@ -121,7 +123,8 @@ async fn busiest(nodes: &[Rc<Node>]) -> u64 {
 
 async fn controller_among(nodes: &[Rc<Node>]) -> Option<usize> {
     for (position, node) in nodes.iter().enumerate() {
-        let look = node.inspect(|operator| async move { operator.broker.controller.is_controller() });
+        let look =
+            node.inspect(|operator| async move { operator.broker.controller.is_controller() });
         if look.await == Some(true) {
             return Some(position);
         }
