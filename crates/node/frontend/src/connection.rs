@@ -32,6 +32,7 @@ use crate::{
     frontend::Frontend,
     login::Session,
     net::{
+        accounts::in_turns,
         client::Client,
         encryption,
         held_reply::HeldReply,
@@ -39,7 +40,6 @@ use crate::{
         local_endpoint::{ListenerId, LocalEndpoint},
         replies::{self, Reply},
     },
-    overload::accounts::in_turns,
     rejections::reasons::{self, Reason},
     text as text_api,
 };
@@ -95,7 +95,8 @@ async fn serve(frontend: Arc<Frontend>, listener: ListenerId, stream: TcpStream,
     };
     let Some((stream, session)) = begun else { return };
     let now = frontend.broker.clock.uptime();
-    let listed = frontend.clients.enter(peer, session.is_encrypted(), &frontend.overload, now);
+    let listed =
+        frontend.clients.enter(peer, session.is_encrypted(), frontend.overload.pools(), now);
     if session.has_login() {
         listed.connection().set_user(session.identity());
         debug!(%peer, user = %session.identity().principal, "client connected with a certificate");

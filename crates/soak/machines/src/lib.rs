@@ -30,8 +30,8 @@ mod threads;
 mod timeline;
 mod world;
 
-pub use cpu::CPU_PERIOD;
 pub use bucket::{Bucket, BucketFaults};
+pub use cpu::CPU_PERIOD;
 pub use disks::{Drive, DriveFaults, Snapshot};
 pub use machine::Machine;
 pub use network::{Firewall, Link};

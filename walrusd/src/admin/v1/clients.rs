@@ -129,8 +129,9 @@ mod tests {
         let overload =
             walrus_frontend::overload::Overload::new(&walrus_config::MemoryConfig::default());
         let at = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        let listed: Vec<_> =
-            (0..count).map(|port| clients.enter(at(port), false, &overload, UptimeMs(0))).collect();
+        let listed: Vec<_> = (0..count)
+            .map(|port| clients.enter(at(port), false, overload.pools(), UptimeMs(0)))
+            .collect();
         let look = |listed: &walrus_frontend::net::clients::Listed<'_>| {
             listed.connection().statistics(NodeId(node), UptimeMs(0))
         };

@@ -12,6 +12,7 @@ use walrus_admin_api::{
     health::ClusterHealth,
     in_shell,
     node::NodeState,
+    overload::NodeLoad,
     plan::TopicOrPartition,
     probe::Probe,
     snapshot::{NodeEntry, PartitionEntry},
@@ -201,7 +202,7 @@ pub fn node(entry: &NodeEntry, usage: Option<&[Usage; 2]>, health: &ClusterHealt
 }
 
 /// Where the memory of a node is, and which clients take its CPU time.
-fn load_facts(load: &walrus_admin_api::overload::NodeLoad) -> Vec<String> {
+fn load_facts(load: &NodeLoad) -> Vec<String> {
     let mut facts = Vec::new();
     let uses = load.memory_text();
     if !uses.is_empty() {

@@ -29,16 +29,12 @@ use walrus_types::{NodeId, UptimeMs, limits::CLIENT_ID_BYTES_MAX};
 use walrus_wire::Api;
 
 use super::{
+    accounts::Account,
     client_rack::ClientRack,
     fetch_positions::FetchPositions,
     tally::{Tallies, Tally},
 };
-use crate::{
-    access::anonymous,
-    deleted_topics::Requester,
-    login::Identity,
-    overload::{Overload, accounts::Account},
-};
+use crate::{access::anonymous, deleted_topics::Requester, login::Identity};
 
 /// [`Connection::last`] before the first request.
 const NOTHING: i32 = -1;
@@ -114,15 +110,15 @@ pub struct Listed<'a> {
 }
 
 impl Clients {
-    /// Adds a connection, until the returned value is dropped.
+    /// Adds a connection, until the returned value is dropped. `pools` are those for requests and
+    /// for responses.
     pub fn enter(
         &self,
         address: SocketAddr,
         is_encrypted: bool,
-        overload: &Overload,
+        pools: [&Arc<Pool>; 2],
         now: UptimeMs,
     ) -> Listed<'_> {
-        let pools = [&overload.requests, &overload.responses];
         self.encrypted.fetch_add(is_encrypted.into(), Relaxed);
         let number = self.last.fetch_add(1, Relaxed) + 1;
         let connection =
@@ -537,10 +533,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_connection_is_listed_for_as_long_as_it_is_open() {
-        let overload = Overload::new(&walrus_config::MemoryConfig::default());
+        let pool = Pool::new(1 << 20);
         let clients = Clients::default();
-        let first = clients.enter(here(1), false, &overload, UptimeMs(5));
-        let second = clients.enter(here(2), true, &overload, UptimeMs(6));
+        let first = clients.enter(here(1), false, [&pool; 2], UptimeMs(5));
+        let second = clients.enter(here(2), true, [&pool; 2], UptimeMs(6));
         let numbers = |after, limit| {
             let (page, more) = clients.page(after, limit);
             (page.iter().map(|client| client.number).collect::<Vec<_>>(), more)

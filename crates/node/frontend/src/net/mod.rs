@@ -3,7 +3,9 @@
 //! [`listener`] accepts and limits connections, [`encryption`] begins them, [`clients`] lists them,
 //! [`client`] describes the sender of a request, [`local_endpoint`] the listener that it uses, and
 //! [`replies`] sends responses in the order of the requests; [`held_reply`] delays one of them.
+//! [`accounts`] counts the CPU time of each client.
 
+pub(crate) mod accounts;
 pub(crate) mod client;
 pub mod client_rack;
 pub mod clients;

@@ -22,8 +22,8 @@ use tokio::{
 use walrus_broker::pool::{Charge, Holder};
 use walrus_tls::WriteHalf;
 
+use super::accounts::in_turns;
 use super::clients::Connection;
-use crate::overload::accounts::in_turns;
 
 /// The bytes of one or more responses, each starting with its length.
 #[derive(Debug, Default)]

@@ -1,9 +1,8 @@
 //! Keeps one client from taking what all of them share: memory for requests and responses, CPU time,
 //! and the memory for connections, groups, producers and sessions. `docs/overload.md` has the rules.
 //!
-//! `accounts.rs` counts CPU time, `memory.rs` counts state, and `watch.rs` acts on both.
+//! `../net/accounts.rs` counts CPU time, `memory.rs` counts state, and `watch.rs` acts on both.
 
-pub(crate) mod accounts;
 mod memory;
 pub(crate) mod watch;
 
@@ -17,8 +16,10 @@ use walrus_config::MemoryConfig;
 use walrus_quotas::memory::{Budget, State};
 use walrus_wire::kafka_protocol::error::ResponseError;
 
-use self::accounts::Accounts;
-use crate::{codes::Refusal, net::clients::Connection};
+use crate::{
+    codes::Refusal,
+    net::{accounts::Accounts, clients::Connection},
+};
 
 #[derive(Debug)]
 pub struct Overload {
@@ -39,6 +40,11 @@ impl Overload {
             budget: Mutex::default(),
             view: Mutex::default(),
         }
+    }
+
+    /// The pools for requests and for responses.
+    pub const fn pools(&self) -> [&Arc<Pool>; 2] {
+        [&self.requests, &self.responses]
     }
 
     /// The load as of the last second.

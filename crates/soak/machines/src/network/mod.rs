@@ -179,7 +179,8 @@ impl Connection for Stream {
         context: &mut Context<'_>,
         pieces: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let written = self.world.network.with(|tcp| tcp.poll_write(self.id, pieces, context.waker()));
+        let written =
+            self.world.network.with(|tcp| tcp.poll_write(self.id, pieces, context.waker()));
         let written = std::task::ready!(written)?;
         self.world.timeline.trace(&written);
         if let Some(process) = Process::current() {

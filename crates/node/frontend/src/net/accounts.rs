@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use walrus_admin_api::overload::{COSTLIEST_MAX, ClientCost};
 
-use crate::net::clients::Connection;
+use super::clients::Connection;
 
 /// Further clients share one account for each address.
 const ACCOUNTS_MAX: usize = 20_000;
@@ -53,12 +53,12 @@ pub(crate) struct Accounts {
 }
 
 impl Accounts {
-    pub(super) fn new(threads: usize) -> Self {
+    pub(crate) fn new(threads: usize) -> Self {
         Self { all: Mutex::default(), threads, turns: Arc::new(Semaphore::new(threads)) }
     }
 
     /// The account of a client. A new one gets the number of its first connection.
-    pub(super) fn of(&self, address: IpAddr, client_id: &str, connection: u64) -> Arc<Account> {
+    pub(crate) fn of(&self, address: IpAddr, client_id: &str, connection: u64) -> Arc<Account> {
         let mut all = self.all.lock();
         let mut key = (address.to_canonical(), client_id.to_owned());
         if all.len() >= ACCOUNTS_MAX && !all.contains_key(&key) {
@@ -79,7 +79,7 @@ impl Accounts {
 
     /// Counts the use of the time `since` the last call, and decides who takes turns from now on.
     /// Returns the costliest clients.
-    pub(super) fn settle(&self, since: Duration, is_late: bool) -> Vec<ClientCost> {
+    pub(crate) fn settle(&self, since: Duration, is_late: bool) -> Vec<ClientCost> {
         let since_ms = u64::try_from(since.as_millis()).unwrap_or(u64::MAX).max(1);
         let mut costly = Vec::new();
         self.all.lock().retain(|(address, client_id), account| {
