@@ -7,7 +7,7 @@
 use tokio::{runtime::Handle, task::JoinSet};
 use walrus_raft::Lane;
 
-use crate::controller::whole;
+use crate::tasks::whole;
 
 #[derive(Debug, Clone)]
 pub struct Runtimes {

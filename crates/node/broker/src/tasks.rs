@@ -11,7 +11,11 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use tokio::{runtime::Handle, sync::watch, task::AbortHandle};
+use tokio::{
+    runtime::Handle,
+    sync::watch,
+    task::{AbortHandle, JoinError},
+};
 
 /// An aborted task ends at its next await, which all of them reach soon.
 const BROKEN_OFF_MAX: Duration = Duration::from_secs(2);
@@ -144,6 +148,18 @@ impl Stopping {
 
     pub fn is_requested(&self) -> bool {
         *self.0.borrow()
+    }
+}
+
+/// The result of a task; a panic continues here.
+pub(crate) fn whole<T>(joined: Result<T, JoinError>) -> T {
+    match joined {
+        Ok(brought) => brought,
+        Err(why) => match why.try_into_panic() {
+            Ok(panic) => std::panic::resume_unwind(panic),
+            // Tasks are aborted only when the set is dropped, and then nobody joins them.
+            Err(why) => unreachable!("a task that nobody breaks off was: {why}"),
+        },
     }
 }
 

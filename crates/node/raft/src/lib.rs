@@ -10,7 +10,8 @@
 //!                             └───────> snapshots.rs               then log/ purges its entries
 //! ```
 //!
-//! Where to read next: `node.rs` has the API, `log/mod.rs` says what is durable when.
+//! Where to read next: `node.rs` has the API, `log/mod.rs` says what is durable when, and
+//! `elections.rs` has the timers.
 
 mod aside;
 mod author;

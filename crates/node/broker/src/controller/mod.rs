@@ -31,5 +31,4 @@ pub(crate) mod state;
 pub(crate) mod term;
 pub mod times;
 
-pub(crate) use seal::whole;
 pub use state::{ControllerState, FailedRepair};

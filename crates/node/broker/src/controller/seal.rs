@@ -35,6 +35,7 @@ use crate::{
         state::{Agreed, ControllerState},
     },
     peer::PeerError,
+    tasks::whole,
     wait,
 };
 
@@ -433,18 +434,6 @@ impl<C: Cluster> Seal<C> {
 fn broker_epochs(metadata: &Metadata) -> BTreeMap<NodeId, BrokerEpoch> {
     let serving = metadata.nodes().iter().filter(|(_, node)| node.state.serves());
     serving.map(|(id, node)| (*id, node.broker_epoch)).collect()
-}
-
-/// The result of a task; a panic continues here.
-pub(crate) fn whole<T>(joined: Result<T, JoinError>) -> T {
-    match joined {
-        Ok(brought) => brought,
-        Err(why) => match why.try_into_panic() {
-            Ok(panic) => std::panic::resume_unwind(panic),
-            // Tasks are aborted only when the set is dropped, and then nobody joins them.
-            Err(why) => unreachable!("a task that nobody breaks off was: {why}"),
-        },
-    }
 }
 
 /// Proposes rolls, and reads each outcome from the metadata.

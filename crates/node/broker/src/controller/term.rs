@@ -46,11 +46,12 @@ use crate::{
         messages::Orders,
         repair::{Repair, Survey},
         rolls,
-        seal::{Seal, whole},
+        seal::Seal,
         state::{ControllerState, Ended},
         times::{QUORUM_PROVES_MS, SILENT_BEFORE_MS},
     },
     nodes::is_alone,
+    tasks::whole,
 };
 
 /// Interval of the timer.

@@ -25,7 +25,7 @@ use walrus_admin_api::rack::Cause;
 use walrus_controller::liveness::DELAY_MAX_MS;
 use walrus_metadata::{FeatureLevel, Node};
 use walrus_raft::{CallError, Destination, Lane, Transport};
-use walrus_types::{BrokerEpoch, ClusterId, NodeId, StorageId};
+use walrus_types::{BrokerEpoch, ClusterId, NodeId, StorageId, planted};
 
 pub(super) use self::connect::{ConnectError, Opened};
 use super::{
@@ -234,7 +234,9 @@ impl Peers {
         let sent = Instant::now();
         let mut answer = live.request(subject, body)?;
         count(request_bytes);
-        let until = until.max(sent + self.round_trips.patience(node));
+        let is_impatient = planted::is("late-answers-dropped");
+        let patience = if is_impatient { Duration::ZERO } else { self.round_trips.patience(node) };
+        let until = until.max(sent + patience);
         // Brokers compare their marks every few seconds, and answer from memory.
         let is_measured = subject == Subject::History;
         match timeout_at(until, &mut answer.received).await {

@@ -89,6 +89,18 @@ async fn all_that_a_killed_node_led_is_sealed_with_one_fence_request_per_node() 
     assert_eq!(cluster.rolls().iter().map(Vec::len).collect::<Vec<_>>(), [40]);
 }
 
+#[tokio::test]
+async fn a_replica_is_asked_about_many_segments_in_steps() {
+    let cluster = killed(3, STEP_SEGMENTS + 7);
+    let mut seal = begin(&cluster);
+    settle(&mut seal).await;
+    assert_eq!(left_open(&cluster), 0);
+    let log = cluster.log.lock();
+    let of_one_node = log.fences.iter().filter(|(node, _)| *node == 2);
+    let steps: Vec<usize> = of_one_node.map(|(_, fencing)| fencing.segments.len()).collect();
+    assert_eq!(steps, [STEP_SEGMENTS, 7]);
+}
+
 /// Three registrations, one topic, one fence.
 fn cluster_index_of_fence(partitions: u64) -> u64 {
     3 + u64::from(partitions > 0) + 1

@@ -89,20 +89,13 @@ async fn a_controller_that_may_have_a_successor_extends_a_lease_only_after_a_lat
 #[test]
 fn a_controller_without_contact_fences_no_broker_for_its_silence_in_that_time() {
     let state = active_controller(&fake::cluster(3, 1));
-    assert_eq!(state.tick(UptimeMs(1_000)), []);
-    assert_eq!(
-        state.tick(UptimeMs(5_000)),
-        [],
-        "without contact with a majority no broker is fenced"
-    );
+    for ms in (50..9_000).step_by(50) {
+        assert_eq!(state.tick(UptimeMs(ms)), [], "without a majority no broker is fenced");
+    }
     state.quorum_until(UptimeMs(20_000));
-    assert_eq!(
-        state.tick(UptimeMs(9_050)),
-        [],
-        "after a break every broker has its full timeout again"
-    );
-    assert_eq!(state.tick(UptimeMs(9_500)), []);
-    assert_eq!(state.tick(UptimeMs(10_000)), []);
+    for ms in (9_050..10_200).step_by(50) {
+        assert_eq!(state.tick(UptimeMs(ms)), [], "after a break each has its full timeout again");
+    }
     assert_eq!(state.tick(UptimeMs(10_200)).len(), 3, "silent for a lease and a margin");
 }
 

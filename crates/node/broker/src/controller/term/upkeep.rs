@@ -11,12 +11,10 @@ use walrus_replication::UptimeMs;
 
 use super::{BALANCE_EACH_MS, Cluster, ControllerTerm, Event, REPAIR_EACH_MS};
 use crate::{
-    controller::{
-        repair::{self, Survey},
-        seal::whole,
-    },
+    controller::repair::{self, Survey},
     nodes::is_alone,
     peer::PeerError,
+    tasks::whole,
 };
 
 /// Timeout of a roll request.
