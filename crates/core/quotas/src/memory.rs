@@ -12,6 +12,9 @@ const PROGRAM_PART: u64 = 16;
 const LEAST_PART: u64 = 8;
 /// The process is short of memory from this share of its budget on, whatever the counts say.
 const MEASURED_PERCENT_MAX: u64 = 85;
+/// It loads no stored state from this share on. That is higher, so what a node has accepted under a
+/// budget can be loaded under it again.
+const LOADED_PERCENT_MAX: u64 = 90;
 
 /// The metadata of a partition of the cluster, which every node has.
 pub const PARTITION_BYTES: u64 = 1 << 10;
@@ -74,6 +77,12 @@ impl Budget {
             self.measured.is_some_and(|bytes| bytes >= self.total / 100 * MEASURED_PERCENT_MAX);
         (is_used_up || is_near_limit) && self.states[state as usize] > room / LEAST_PART
     }
+}
+
+/// Whether a process that has `measured` bytes of its `total` may load more state from a log.
+#[must_use]
+pub const fn may_load(total: u64, measured: u64) -> bool {
+    measured < total / 100 * LOADED_PERCENT_MAX
 }
 
 #[cfg(test)]

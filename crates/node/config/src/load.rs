@@ -171,6 +171,9 @@ impl Config {
             config.put_dev_defaults(Dev { topics: flags.topic.clone(), found });
         }
         config.failover.is_lease_fixed = *config.source("failover.lease-ms") != Source::Default;
+        let set_limit = Some(config.memory.limit_bytes).filter(|bytes| *bytes > 0);
+        let memory_limit = machine.memory_limit.into_iter().chain(set_limit).min();
+        let machine = Machine { memory_limit, ..machine };
         config.raise_defaults(machine);
         config.fit(machine.memory_limit);
         config.memory_budget =

@@ -141,6 +141,17 @@ mod tests {
     }
 
     #[test]
+    fn the_setting_lowers_the_memory_limit_but_never_raises_it() {
+        let machine = Machine { cores: 2, physical_memory: None, memory_limit: Some(512 * MIB) };
+        for (given, budget_mib) in [("256MiB", 256), ("1GiB", 512), ("0", 512)] {
+            let env = BTreeMap::from([("WALRUS_MEMORY_LIMIT_BYTES".into(), given.into())]);
+            let config = Config::load_on(machine, &Flags::default(), &env).unwrap();
+            assert_eq!(config.memory_budget, Some(budget_mib * MIB), "{given}");
+            assert!(config.memory_bytes_max() < budget_mib * MIB * 3 / 4, "{given}");
+        }
+    }
+
+    #[test]
     fn the_smallest_memory_limit_of_a_cgroup_and_its_parents_applies() {
         let root = tempfile::tempdir().unwrap();
         let root = root.path();

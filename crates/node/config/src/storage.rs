@@ -261,6 +261,8 @@ pub(super) const ANSWERS_BYTES_MAX: usize = 128 << 20;
 /// `memory`: memory for requests and responses.
 #[derive(Debug, Clone)]
 pub struct MemoryConfig {
+    /// A limit for the whole process that no control group enforces; 0 if there is none.
+    pub limit_bytes: u64,
     /// Requests in progress and responses that are not yet sent, all connections together.
     /// 8 MiB ..= 64 GiB.
     pub requests_bytes_max: u64,
@@ -271,14 +273,23 @@ pub struct MemoryConfig {
 
 impl Default for MemoryConfig {
     fn default() -> Self {
-        Self { requests_bytes_max: 256 * MIB, answers_bytes_max: ANSWERS_BYTES_MAX }
+        Self { limit_bytes: 0, requests_bytes_max: 256 * MIB, answers_bytes_max: ANSWERS_BYTES_MAX }
     }
 }
 
 impl Section for MemoryConfig {
     fn settings(&mut self) -> Vec<Setting<'_>> {
-        let Self { requests_bytes_max, answers_bytes_max: _ } = self;
+        let Self { limit_bytes, requests_bytes_max, answers_bytes_max: _ } = self;
         vec![
+            Setting::new(
+                "memory.limit-bytes",
+                "Memory that the node may use in all, in bytes; 0: the limit of its container, or \
+                 the memory of the machine",
+                "Set it if the node shares a machine with other programs and has no container. \
+                 The node treats it like the limit of a container. Use at least 256 MiB.",
+                bytes(limit_bytes, 0..=65_536 * GIB),
+            )
+            .env("WALRUS_MEMORY_LIMIT_BYTES"),
             Setting::new(
                 "memory.requests-bytes-max",
                 "Memory for requests and responses of all client connections, in bytes; when it \

@@ -11,7 +11,9 @@ use walrus_broker::{
     Broker,
     partition::{Partition, Prepared, read::FetchFailure, remote_read},
 };
+use walrus_host::process;
 use walrus_metadata::{Command, Prune};
+use walrus_quotas::memory;
 use walrus_raft::ProposeError;
 use walrus_replication::RollReason;
 use walrus_storage::segment::HeldFor;
@@ -28,6 +30,8 @@ use walrus_wire::records::{NewRecord, Records, RecordsError, build_batch_in};
 const READ_BYTES: usize = 1 << 20;
 /// How often the high watermark is checked while records are not committed yet.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
+/// The memory of the process is checked after so many records.
+const RECORDS_PER_CHECK: u64 = 1_000;
 /// The size of a batch. A single record is always smaller.
 const BATCH_BYTES: usize = 12 << 20;
 /// The shortest time until a rejected change is answered, because clients retry at once.
@@ -46,6 +50,8 @@ pub enum LoadError {
     NoProgress(Offset),
     #[error("records of the log were given up while it was read")]
     Cut,
+    #[error("its state does not fit the memory of the node: give the node more")]
+    NoMemory,
 }
 
 /// A record of the log, with the header of its batch.
@@ -88,10 +94,19 @@ pub(crate) async fn read(
             continue;
         };
         for bytes in &chunk.bytes {
+            let mut fits = true;
             each_record(bytes, |stored| {
-                records += 1;
-                unread += u64::from(replay(stored).is_err());
+                if fits && records.is_multiple_of(RECORDS_PER_CHECK) {
+                    fits = has_memory(broker);
+                }
+                if fits {
+                    records += 1;
+                    unread += u64::from(replay(stored).is_err());
+                }
             })?;
+            if !fits {
+                return Err(LoadError::NoMemory);
+            }
         }
         if chunk.next <= at {
             return Err(LoadError::NoProgress(at));
@@ -105,6 +120,12 @@ pub(crate) async fn read(
         );
     }
     Ok(Read { records, took_ms: began.elapsed().as_millis() })
+}
+
+/// State that does not fit stays unloaded, because the kernel would kill the node at each start.
+fn has_memory(broker: &Broker) -> bool {
+    let known = broker.config.memory_budget.zip(process::anonymous_bytes());
+    known.is_none_or(|(total, measured)| memory::may_load(total, measured))
 }
 
 /// Calls `each` with the records of whole batches.

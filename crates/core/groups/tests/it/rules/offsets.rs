@@ -33,6 +33,18 @@ fn an_offset_is_visible_with_its_metadata_when_its_record_is_committed() {
 }
 
 #[test]
+fn a_node_that_is_short_of_memory_serves_its_groups_and_makes_no_new_one() {
+    rule(&[
+        ("memory short", ""),
+        ("commit - t/0=5", "-: NoMemory"),
+        ("memory enough", ""),
+        ("commit - t/0=5", "-: ok"),
+        ("memory short", ""),
+        ("commit - t/0=6", "-: ok"),
+    ]);
+}
+
+#[test]
 fn a_refused_commit_keeps_the_old_offset() {
     for (outcome, response) in [("refuse", "a: NotAvailable"), ("too-large", "a: CommitTooLarge")] {
         one(&[

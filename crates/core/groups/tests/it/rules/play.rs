@@ -147,6 +147,7 @@ impl Play {
             "topic" => self.topics.set(words[0], words[1].parse().expect("partitions")),
             "end" => self.end(words, &mut out),
             "wait" => self.wait(words[0].parse().expect("ms")),
+            "memory" => self.coordinator.set_short_of_memory(words[0] == "short"),
             "expire" => self.coordinator.expire(self.at(), &mut out),
             "gone" => {
                 let is_gone = |topic: &str, leader_epoch: i32| {
