@@ -7,6 +7,7 @@
 //! The groups that are loaded anyway are measured all the time, for their rates and their troubles.
 
 mod arrivals;
+mod choice;
 pub(crate) mod fetches;
 mod log_end;
 mod measure;
@@ -33,6 +34,7 @@ use walrus_frontend::{api::share, groups};
 use walrus_types::NodeId;
 use walrus_wire::kafka_protocol::error::ResponseError;
 
+use self::choice::Choice;
 pub(crate) use self::status::all as measured_now;
 pub use self::{
     memory::{Lags, Statuses},
@@ -66,7 +68,8 @@ pub enum NoStatus {
     Unavailable(#[from] Unavailable),
 }
 
-/// The groups that this node coordinates, with their lag of the last seconds.
+/// The groups that this node coordinates, with their lag of the last seconds. If they are too many,
+/// it has those of [`Choice::Most`].
 ///
 /// # Errors
 /// The groups are not loaded.
@@ -78,7 +81,7 @@ pub async fn statuses(operator: &Arc<Operator>) -> Result<Arc<Statuses>, Unavail
     {
         return Ok(Arc::clone(statuses));
     }
-    let statuses = Arc::new(status::all(operator).await?);
+    let statuses = Arc::new(status::some(operator, Choice::Most).await?);
     *last = Some((operator.broker.clock.uptime(), Arc::clone(&statuses)));
     Ok(statuses)
 }
@@ -233,7 +236,8 @@ pub async fn run(operator: Arc<Operator>) {
 
 /// Returns the number of partitions.
 async fn watch(operator: &Arc<Operator>) -> u64 {
-    let groups = status::groups_of(&operator.frontend.groups.loaded()).await;
+    let groups =
+        status::groups_of(operator, &operator.frontend.groups.loaded(), Choice::Most).await;
     let statuses = Arc::new(status::measured(operator, &groups).await);
     let mut own = obstacles::here(operator);
     own.holds.retain(|hold| hold.for_ms >= troubles::HOLD_MS_MIN);

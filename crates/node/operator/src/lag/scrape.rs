@@ -16,7 +16,15 @@ pub const SCRAPED_MAX: usize = 5_000;
 /// `None` while the groups are not loaded.
 pub async fn scraped(operator: &Arc<Operator>) -> Option<LagFacts> {
     match super::statuses(operator).await {
-        Ok(statuses) => Some(facts(&statuses)),
+        Ok(statuses) => {
+            let mut facts = facts(&statuses);
+            let groups = super::choice::count(&operator.frontend.groups.loaded());
+            // A group that was not measured counts as one partition.
+            let unmeasured = u64::try_from(groups).unwrap_or(u64::MAX).saturating_sub(facts.groups);
+            facts.groups += unmeasured;
+            facts.left_out += unmeasured;
+            Some(facts)
+        }
         Err(why) => {
             tracing::debug!(%why, "metrics lack the lag of consumer groups");
             None

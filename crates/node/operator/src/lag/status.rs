@@ -14,6 +14,7 @@ use walrus_groups::{Coordinator, Described, DescribedMember};
 use walrus_types::{NodeId, Offset, PartitionIndex, hash::hash_64};
 
 use super::{
+    choice::{self, Choice, Chosen},
     fetches::Fetches,
     measure::{self, Committed, GroupOffsets, MeasuredLag, Position, Positions},
     memory::Statuses,
@@ -28,11 +29,28 @@ use crate::{
 /// Partitions that are measured at once, at most. Further partitions of a group count as unknown.
 const PLACES_MAX: usize = 20_000;
 
-/// Measures all groups.
+/// Measures all groups, and fails if they are too many for that.
 pub(crate) async fn all(operator: &Arc<Operator>) -> Result<Statuses, Unavailable> {
-    let shards =
-        operator.frontend.groups.all(&operator.broker).await.map_err(Unavailable::because)?;
-    Ok(measured(operator, &groups_of(&shards).await).await)
+    let count = choice::count(&shards(operator).await?);
+    let count_max = choice::groups_max(operator);
+    if count > count_max {
+        let me = operator.broker.identity.node;
+        let why = format!("{me} coordinates {count} groups, and measures only {count_max} at once");
+        return Err(Unavailable::because(why));
+    }
+    some(operator, Choice::Most).await
+}
+
+pub(super) async fn some(
+    operator: &Arc<Operator>,
+    choice: Choice<'_>,
+) -> Result<Statuses, Unavailable> {
+    let groups = groups_of(operator, &shards(operator).await?, choice).await;
+    Ok(measured(operator, &groups).await)
+}
+
+async fn shards(operator: &Operator) -> Result<Vec<Arc<Shard>>, Unavailable> {
+    operator.frontend.groups.all(&operator.broker).await.map_err(Unavailable::because)
 }
 
 /// The lag of these groups, with its cause.
@@ -129,21 +147,34 @@ fn find_obstacles(
     }
 }
 
-/// The groups of these partitions of the offsets topic, with [`PLACES_MAX`] partitions in total.
-pub(super) async fn groups_of(shards: &[Arc<Shard>]) -> Vec<GroupOffsets> {
+/// The chosen groups of these partitions of the offsets topic, with [`PLACES_MAX`] partitions in total.
+pub(super) async fn groups_of(
+    operator: &Operator,
+    shards: &[Arc<Shard>],
+    choice: Choice<'_>,
+) -> Vec<GroupOffsets> {
+    let mut chosen = Chosen::new(choice, choice::groups_max(operator));
+    for (at, shard) in shards.iter().enumerate() {
+        let listed = shard.ask_now(|coordinator, _, _| coordinator.list().collect::<Vec<_>>());
+        // A shard that moved to another node is reported by that node.
+        for group in listed.await.unwrap_or_default() {
+            chosen.offer(at, group);
+        }
+    }
     let mut groups = Vec::new();
     let mut room = PLACES_MAX;
-    for shard in shards {
-        let some = shard.ask_now(|coordinator, _, _| all_of(coordinator, &mut room)).await;
-        // A shard that moved to another node is reported by that node.
-        groups.extend(some.unwrap_or_default());
+    for (at, shard) in shards.iter().enumerate() {
+        let names: Vec<&str> = chosen.names_in(at).collect();
+        if names.is_empty() {
+            continue;
+        }
+        let some = shard.ask_now(|coordinator, _, _| {
+            let each = names.iter().filter_map(|name| group_of(coordinator, name, &mut room));
+            each.collect::<Vec<_>>()
+        });
+        groups.extend(some.await.unwrap_or_default());
     }
     groups
-}
-
-fn all_of(coordinator: &Coordinator, room: &mut usize) -> Vec<GroupOffsets> {
-    let names: Vec<String> = coordinator.list().map(|listed| listed.group).collect();
-    names.iter().filter_map(|name| group_of(coordinator, name, room)).collect()
 }
 
 fn group_of(coordinator: &Coordinator, name: &str, room: &mut usize) -> Option<GroupOffsets> {
@@ -206,7 +237,12 @@ pub(super) async fn list_here(
     after: Option<&str>,
     limit: usize,
 ) -> Result<GroupList, Unavailable> {
-    let statuses = super::statuses(operator).await?;
+    let statuses = if choice::count(&shards(operator).await?) <= choice::groups_max(operator) {
+        super::statuses(operator).await?
+    } else {
+        let _one_measurement_at_a_time = operator.lags.last.lock().await;
+        Arc::new(some(operator, Choice::Page { after, count: limit.saturating_add(1) }).await?)
+    };
     let behind =
         statuses.iter().filter(|status| after.is_none_or(|after| *status.group.group > *after));
     let mut items: Vec<group::GroupSummary> =
