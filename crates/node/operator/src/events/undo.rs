@@ -187,11 +187,25 @@ pub(super) fn entity(text: &str) -> Option<QuotaEntity> {
 /// Parses a key like `ACL "allow User:alice to read topic orders* from 10.0.0.1"`.
 pub(super) fn rule(principal: &str, key: &str) -> Option<Rule> {
     let (permission, rest) = key.strip_prefix("ACL \"")?.strip_suffix('"')?.split_once(' ')?;
-    let words: Vec<&str> = rest.strip_prefix(principal)?.split(' ').collect();
-    let (operation, resource, name, host) = match words[..] {
-        ["", "to", operation, resource, name] => (operation, resource, name, "*"),
-        ["", "to", operation, resource, name, "from", host] => (operation, resource, name, host),
-        _ => return None,
-    };
+    let (operation, rest) = rest.strip_prefix(principal)?.strip_prefix(" to ")?.split_once(' ')?;
+    let (resource, rest) = rest.split_once(' ')?;
+    // The name of a resource may have spaces, but a host has none.
+    let with_host = rest.rsplit_once(" from ").filter(|(_, host)| !host.contains(' '));
+    let (name, host) = with_host.unwrap_or((rest, "*"));
     acl::rules(permission, principal, operation, &[format!("{resource}:{name}")], host).ok()?.pop()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_resource_of_an_acl_may_have_spaces_in_its_name() {
+        for (ending, host) in [("", "*"), (" from 10.0.0.1", "10.0.0.1")] {
+            let key = format!("ACL \"allow User:ann to read group night shift{ending}\"");
+            let resources = ["group:night shift".to_owned()];
+            let stored = acl::rules("allow", "User:ann", "read", &resources, host).unwrap();
+            assert_eq!(rule("User:ann", &key).as_slice(), stored);
+        }
+    }
 }
