@@ -65,7 +65,7 @@ endef
 
 # Playbooks of a few minutes each, the quickest ones first.
 PLAYBOOKS ?= smoke logs rollover resilience recovery stress multi-topic groups failover partitions \
-	membership zones lost-majority rollover-storm disk-full several-disks cuts lost-replicas \
+	membership zones lost-majority rollover-storm overload disk-full several-disks cuts lost-replicas \
 	rolling-upgrade soak
 
 # Seconds that soak-test-long puts the cluster under load and faults.

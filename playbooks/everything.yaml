@@ -336,6 +336,9 @@ rounds:
     join: {join: }
     removal: {replace: node 1}
     full disk: {full-disk: leader of orders/0, for: 4s}
+    CPU limit: {limit-cpu: all, to: 25%, for: 8s}
+    memory limit: {limit-memory: leader of orders/0, to: 256MiB, for: 10s}
+    careless clients: {careless-clients: reconnect, for: 4s}
     more disks: {add-disk: all}
     replaced disk: {replace-disk: leader of orders/0}
     # These two cut every topic.

@@ -53,7 +53,8 @@ p.yaml: found a file that cannot be read: line 2 is not UTF-8: save the file as 
         b"playbook: 1\nphases:\n  one:\n    lasts: 1m\n    steps:\n      - {at: 5s, kil: controller, for: 5s}\n",
         "\
 p.yaml:6:18: found `kil`, expected one of kill, restart, rolling-restart, upgrade, finish-upgrade, \
-pause, isolate, cut, unreachable, delay, reset, loss, throttle, slow-disk, full-disk, failing-disk, add-disk, replace-disk, clock, join, drain, \
+pause, isolate, cut, unreachable, delay, reset, loss, throttle, slow-disk, full-disk, failing-disk, add-disk, replace-disk, clock, \
+limit-cpu, limit-memory, careless-clients, join, drain, \
 remove, replace, rollover, transfer-controller, move-leaders, configure, retention, recover, restore, \
 fork, undelete, unsafe-seal, lose-segment, lose-disk, bucket-skip, link-failover, second-failure, \
 damage; did you mean `kill`?

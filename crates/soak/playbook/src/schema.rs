@@ -83,27 +83,14 @@ fn value(kind: Kind) -> Value {
             json!({ "enum": ["latest", "earlier-time", "damaged-segment", "old-cluster"] })
         }
         Kind::Damaged => json!({ "enum": ["state", "index", "records", "files", "object"] }),
+        Kind::Habit => json!({ "enum": ["flood", "reconnect", "invent-groups"] }),
         Kind::Direction => json!({ "enum": ["both", "in", "out"] }),
         Kind::Codecs => {
             let codec = json!({ "enum": ["none", "gzip", "snappy", "lz4", "zstd", "all"] });
             let codecs = listed(codec.clone());
             json!({ "anyOf": [codec, codecs] })
         }
-        Kind::Who => {
-            let mut who = scalar();
-            who["examples"] = json!([
-                "leader of orders/0",
-                "follower of orders/0",
-                "controller",
-                "coordinator of readers",
-                "random",
-                "2 random",
-                "node 2",
-                "rack a",
-                "all"
-            ]);
-            who
-        }
+        Kind::Who => who(),
         Kind::Nothing => json!({ "type": "null" }),
         Kind::Flag => {
             json!({ "anyOf": [{ "type": "boolean" }, { "type": "string", "pattern": VARIABLE }] })
@@ -139,6 +126,22 @@ fn value(kind: Kind) -> Value {
         | Kind::Topic
         | Kind::Group => scalar(),
     }
+}
+
+fn who() -> Value {
+    let mut who = scalar();
+    who["examples"] = json!([
+        "leader of orders/0",
+        "follower of orders/0",
+        "controller",
+        "coordinator of readers",
+        "random",
+        "2 random",
+        "node 2",
+        "rack a",
+        "all"
+    ]);
+    who
 }
 
 fn scalar() -> Value {

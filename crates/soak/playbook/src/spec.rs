@@ -492,6 +492,12 @@ pub enum Fault {
         /// Negative: into the past.
         seconds: i64,
     },
+    /// Suspends the processes whenever they have used their share of one core.
+    LimitCpu { per_million: u64 },
+    /// Restarts the nodes with a memory limit, which they must keep.
+    LimitMemory { bytes: u64 },
+    /// Further clients that misbehave.
+    CarelessClients { habit: Habit },
     /// A new node joins.
     Join,
     /// Drains the nodes, and activates them at the end.
@@ -534,6 +540,18 @@ pub enum RestoreCase {
     DamagedSegment,
     /// The old nodes start again for the time of the fault, where no client finds them.
     OldCluster,
+}
+
+/// What careless clients do, without a pause.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Habit {
+    /// They ask for the metadata of all topics.
+    Flood,
+    /// They open a connection for each request.
+    Reconnect,
+    /// They commit an offset for a new group each time.
+    InventGroups,
 }
 
 /// The blocked directions of a connection.

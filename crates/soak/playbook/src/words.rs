@@ -4,7 +4,17 @@ use std::{fmt, time::Duration};
 
 pub use walrus_types::time::short_span as span;
 
-use crate::spec::{Direction, Fault, RestoreCase, Who};
+use crate::spec::{Direction, Fault, Habit, RestoreCase, Who};
+
+impl Habit {
+    const fn in_words(self) -> &'static str {
+        match self {
+            Self::Flood => "ask for the metadata of all topics without a pause",
+            Self::Reconnect => "open a connection for each request",
+            Self::InventGroups => "invent a group for each commit",
+        }
+    }
+}
 
 impl Fault {
     /// Its name in a playbook: `rolling-restart`.
@@ -30,6 +40,9 @@ impl Fault {
             Self::AddDisk => "add-disk",
             Self::ReplaceDisk => "replace-disk",
             Self::Clock { .. } => "clock",
+            Self::LimitCpu { .. } => "limit-cpu",
+            Self::LimitMemory { .. } => "limit-memory",
+            Self::CarelessClients { .. } => "careless-clients",
             Self::Join => "join",
             Self::Drain => "drain",
             Self::Remove => "remove",
@@ -87,6 +100,13 @@ impl Fault {
                 let direction = if *seconds < 0 { "back" } else { "forward" };
                 format!("set the clock of {whom} {direction} by {by}")
             }
+            Self::LimitCpu { per_million } => {
+                format!("limit {whom} to {}% of a core", *per_million as f64 / 1e4)
+            }
+            Self::LimitMemory { bytes: limit } => {
+                format!("restart {whom} with a memory limit of {}", bytes(*limit))
+            }
+            Self::CarelessClients { habit } => format!("let clients {}", habit.in_words()),
             Self::Join => "add a new node".into(),
             Self::Drain => format!("drain {whom}"),
             Self::Remove => format!("drain and remove {whom}"),

@@ -24,7 +24,7 @@ use walrus_testing::docs;
 
 /// Names that users of earlier versions know, and those that the manual promises.
 const NAMES: &str = "cuts disk-full everything everything-upgrade failover groups logs lost-majority \
-                     lost-replicas membership multi-topic partitions recovery resilience restore rolling-upgrade rollover \
+                     lost-replicas membership multi-topic overload partitions recovery resilience restore rolling-upgrade rollover \
                      rollover-storm several-disks smoke soak soak-8h stress tiering zones";
 
 fn repository() -> PathBuf {

@@ -57,6 +57,9 @@ pub const fn injector(fault: &Fault) -> Injector {
         Fault::Join
         | Fault::Replace
         | Fault::Configure { .. }
+        | Fault::LimitCpu { .. }
+        | Fault::LimitMemory { .. }
+        | Fault::CarelessClients { .. }
         | Fault::Recover
         | Fault::Upgrade { .. }
         | Fault::Witnessed(_)
@@ -109,6 +112,11 @@ fn why_not_local(fault: &Fault, local: &Local) -> Option<String> {
         }
         Fault::Restore { .. } if local.secured => {
             Some("the runner restores only nodes that are not `secured`".into())
+        }
+        Fault::LimitCpu { .. } | Fault::LimitMemory { .. }
+            if !Path::new("/proc/self/stat").is_file() =>
+        {
+            Some("limits need Linux, as the runner measures processes by /proc".into())
         }
         Fault::Upgrade { walrusd } if !Path::new(walrusd).is_file() => {
             Some(format!("the file {walrusd} does not exist"))

@@ -149,6 +149,25 @@ pub const FAULTS: &[Verb] = &[
             Key::new("by", Kind::Shift, Refused, "shift in whole seconds; negative: into the past"),
         ],
     },
+    Verb {
+        name: "limit-cpu",
+        kind: Kind::Who,
+        about: "suspends the process whenever it has used its CPU time, as a CPU quota does",
+        keys: &[FOR, Key::new("to", Kind::Share, Refused, "its share of one core")],
+    },
+    Verb {
+        name: "limit-memory",
+        kind: Kind::Who,
+        about: "restarts the process with `memory.limit-bytes`, and fails if it uses more",
+        keys: &[FOR, Key::new("to", Kind::Bytes, Refused, "the limit")],
+    },
+    Verb {
+        name: "careless-clients",
+        kind: Kind::Habit,
+        about: "starts 16 clients that never pause: `flood` asks for all topics, `reconnect` opens \
+                a connection for each request, and `invent-groups` commits for new groups",
+        keys: &[FOR],
+    },
     Verb { name: "join", kind: Kind::Nothing, about: "adds a new node, which stays", keys: &[] },
     Verb {
         name: "drain",

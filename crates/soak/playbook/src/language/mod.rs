@@ -91,6 +91,8 @@ pub enum Kind {
     Direction,
     /// What happens beside a restore.
     RestoreCase,
+    /// What careless clients do.
+    Habit,
     /// The kind of file that is damaged.
     Damaged,
     /// No value.
@@ -165,6 +167,7 @@ impl Kind {
             Self::Codecs => "none, gzip, snappy, lz4, zstd, a list of these, or all",
             Self::Direction => "both, in or out",
             Self::RestoreCase => "latest, earlier-time, damaged-segment or old-cluster",
+            Self::Habit => "flood, reconnect or invent-groups",
             Self::Damaged => "state, index, records, files or object",
             Self::Nothing => "no value",
             Self::Texts => "a text or a list of texts",

@@ -168,6 +168,11 @@ fn action(reading: &mut Reading, name: &'static str, fields: &Fields<'_>) -> Opt
         "add-disk" => Fault::AddDisk,
         "replace-disk" => Fault::ReplaceDisk,
         "clock" => Fault::Clock { seconds: fields.value(reading, "by", values::shift)? },
+        "limit-cpu" => Fault::LimitCpu { per_million: fields.value(reading, "to", values::share)? },
+        "limit-memory" => Fault::LimitMemory { bytes: fields.value(reading, "to", values::bytes)? },
+        "careless-clients" => {
+            Fault::CarelessClients { habit: fields.value(reading, name, values::habit)? }
+        }
         "join" => Fault::Join,
         "drain" => Fault::Drain,
         "remove" => Fault::Remove,

@@ -7,7 +7,7 @@ pub(super) use walrus_types::units::{bytes, whole};
 use walrus_types::{NodeId, units};
 
 use crate::{
-    spec::{Acks, Codec, Direction, Library, RestoreCase, Sizes, Until, Who},
+    spec::{Acks, Codec, Direction, Habit, Library, RestoreCase, Sizes, Until, Who},
     witnessed::Damaged,
 };
 
@@ -132,6 +132,10 @@ pub(super) fn direction(given: &str) -> Option<Direction> {
 }
 
 pub(super) fn restore_case(given: &str) -> Option<RestoreCase> {
+    serde_json::from_value(given.trim().to_ascii_lowercase().replace([' ', '_'], "-").into()).ok()
+}
+
+pub(super) fn habit(given: &str) -> Option<Habit> {
     serde_json::from_value(given.trim().to_ascii_lowercase().replace([' ', '_'], "-").into()).ok()
 }
 

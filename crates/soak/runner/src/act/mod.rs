@@ -1,6 +1,8 @@
 //! Actions: each is carried out, its effect is checked, and it is undone.
 
+mod careless;
 mod hooks;
+mod limits;
 mod membership;
 mod network;
 mod process;
@@ -88,6 +90,9 @@ impl Act<'_> {
             Fault::AddDisk | Fault::ReplaceDisk => {
                 Box::pin(hooks::disks(self, members, fault)).await
             }
+            Fault::LimitCpu { per_million } => limits::cpu(self, members, *per_million).await,
+            Fault::LimitMemory { bytes } => limits::memory(self, members, *bytes).await,
+            Fault::CarelessClients { habit } => Box::pin(careless::run(self, *habit)).await,
             Fault::Join => membership::join(self).await.map(drop),
             Fault::Drain => membership::drain(self, members).await,
             Fault::Remove => membership::remove(self, members).await,

@@ -39,6 +39,11 @@ impl Act<'_> {
         }
     }
 
+    /// Whether the action does not have to be undone yet.
+    pub(super) fn lasts(&self) -> bool {
+        Instant::now() < self.until.unwrap_or(self.phase_ends) && !self.run.is_stopped()
+    }
+
     /// Waits until the action has to be undone.
     pub(super) async fn hold(&self) {
         if let Some(until) = self.until {

@@ -63,6 +63,8 @@ impl Setup {
 pub struct Node {
     /// For the next start.
     pub setup: Setup,
+    /// In bytes, for the next start.
+    pub memory_limit: Option<u64>,
     child: Option<Child>,
 }
 
@@ -78,7 +80,7 @@ pub fn how(status: ExitStatus) -> String {
 impl Node {
     /// A node that is not started yet.
     pub const fn new(setup: Setup) -> Self {
-        Self { setup, child: None }
+        Self { setup, memory_limit: None, child: None }
     }
 
     /// Starts the process, and does not wait until it is ready.
@@ -96,6 +98,9 @@ impl Node {
         for (port, at) in [("client", client), ("raft", peer), ("admin", admin)] {
             command.args([format!("--{port}-host"), at.ip().to_string()]);
             command.args([format!("--{port}-port"), at.port().to_string()]);
+        }
+        if let Some(bytes) = self.memory_limit {
+            command.env("WALRUS_MEMORY_LIMIT_BYTES", bytes.to_string());
         }
         command.stdin(Stdio::null());
         command.stdout(log.try_clone().map_err(failed)?).stderr(log);
@@ -180,10 +185,32 @@ impl Node {
 
     /// Whether the process is stopped by SIGSTOP.
     pub fn is_stopped(&self) -> bool {
-        let stat = self.pid().map(|pid| std::fs::read_to_string(format!("/proc/{pid}/stat")));
-        let Some(Ok(stat)) = stat else { return false };
-        // `pid (name) state …`, where the name may contain any character.
-        stat.rsplit_once(") ").is_some_and(|(_, rest)| rest.starts_with('T'))
+        self.stat().is_some_and(|stat| stat.starts_with('T'))
+    }
+
+    /// The CPU time that the process has used.
+    pub fn cpu_time(&self) -> Option<Duration> {
+        const USER_TIME_FIELD: usize = 11;
+        let stat = self.stat()?;
+        let mut fields = stat.split(' ').skip(USER_TIME_FIELD);
+        let user_ticks: u64 = fields.next()?.parse().ok()?;
+        let system_ticks: u64 = fields.next()?.parse().ok()?;
+        let ticks_per_second = rustix::param::clock_ticks_per_second();
+        Some(Duration::from_millis((user_ticks + system_ticks) * 1_000 / ticks_per_second))
+    }
+
+    /// The memory of the process that the kernel cannot take back.
+    pub fn anonymous_bytes(&self) -> Option<u64> {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid()?)).ok()?;
+        let size = status.lines().find_map(|line| line.strip_prefix("RssAnon:"))?;
+        let kib: u64 = size.split_whitespace().next()?.parse().ok()?;
+        Some(kib << 10)
+    }
+
+    /// The fields of `/proc/PID/stat` after the name, which may contain any character.
+    fn stat(&self) -> Option<String> {
+        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.pid()?)).ok()?;
+        stat.rsplit_once(") ").map(|(_, fields)| fields.to_owned())
     }
 
     /// The last lines of its log.

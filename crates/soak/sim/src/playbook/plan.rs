@@ -177,6 +177,9 @@ fn no_fault(action: &Action) -> Option<&'static str> {
         Fault::Unreachable => Some("the opening of connections is not simulated"),
         Fault::Throttle { .. } => Some("bandwidth is not simulated"),
         Fault::AddDisk | Fault::ReplaceDisk => Some("further disks are not simulated"),
+        Fault::LimitCpu { .. } | Fault::LimitMemory { .. } | Fault::CarelessClients { .. } => {
+            Some("CPU time and memory are not simulated")
+        }
         Fault::FullDisk => Some("full disks are not simulated"),
         Fault::Clock { .. } => Some("wall clocks are not simulated"),
         Fault::Remove | Fault::Replace => Some("repair of sealed segments is not simulated"),
