@@ -52,6 +52,8 @@ struct Seen {
     compacted_to: BTreeMap<i32, i64>,
     commands: Vec<String>,
     is_recovered: bool,
+    /// A finding has named `segment give-up` for the scene's topic, so it has reported that loss.
+    has_given_up: bool,
     sealed_by_force: BTreeSet<String>,
     was_impatient: bool,
 }
@@ -122,6 +124,9 @@ impl<'a> Operator<'a> {
         let sealed_before = self.seen.borrow().sealed_by_force.clone();
         if let Remedy::UnsafeSeal { topic, partition } = remedy {
             self.seen.borrow_mut().sealed_by_force.insert(format!("{topic}/{partition}"));
+        }
+        if matches!(remedy, Remedy::GiveUp { topic, .. } if *topic == site.topic.name) {
+            self.seen.borrow_mut().has_given_up = true;
         }
         let result = remedy.apply(site).await;
         if result.is_err() {
@@ -256,7 +261,8 @@ impl<'a> Operator<'a> {
         let quarantined =
             eventually(&site.run, Rule::Healing, "health has no current trouble", attempt).await?;
         let seen = self.seen.borrow();
-        let has_finding = OF_LOSS.iter().any(|code| seen.codes.contains(*code));
+        let has_finding =
+            seen.has_given_up || OF_LOSS.iter().any(|code| seen.codes.contains(*code));
         Ok(Shown {
             quarantined,
             cuts: seen.cuts.clone(),
