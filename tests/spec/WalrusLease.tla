@@ -28,11 +28,15 @@
                    then on another may lead
      told          somebody told the leader: it stops for good
      surprised     a controller took a leader for silent that could serve
+                   without a confirmation
 *)
 EXTENDS Integers, FiniteSets
 
 CONSTANTS
-  Ttl, Margin, TimeMax,
+  Ttl,             \* the shortest lease. Every controller waits at least so long
+  Stretch,         \* what the leader's delays or settings add to its own lease.
+                   \* No controller knows of it
+  Margin, TimeMax,
   Gap,             \* so long voters have missed a controller before the next one
                    \* begins
   Source,          \* what extends the lease: "beats" or "members". They add up
@@ -64,8 +68,11 @@ Init ==
 
 \* NodeLease::reads_until: a margin before the end. Of the members' answers one
 \* is enough: the leader itself is the second.
-Granted == IF IsOff("StopEarly") THEN Ttl + Margin ELSE Ttl - Margin
+Shortest == IF IsOff("StopEarly") THEN Ttl + Margin ELSE Ttl - Margin
+Granted == Shortest + Stretch
 ByBeats == ~told /\ sent # None /\ mine < sent + Granted
+\* NodeLease::holds_by_heartbeats: for the rest of its lease it confirms each read.
+Unconfirmed == ByBeats /\ (mine < sent + Shortest \/ IsOff("TrustShortest"))
 ByMembers == ~told /\ taken # None /\ mine < taken + Granted
 \* What was asked for after its own proposal extends no reads.
 Rolled == proposed # None /\ mine >= proposed + Granted /\ ~IsOff("StopProposed")
@@ -134,7 +141,7 @@ Condemn(t) ==
          wait == IF IsOff("FenceLate") THEN Ttl - Margin ELSE Ttl + Margin
      IN theirs - from > wait
   /\ condemned' = condemned \cup {t}
-  /\ surprised' = (surprised \/ ByBeats)
+  /\ surprised' = (surprised \/ Unconfirmed)
   /\ UNCHANGED <<clocks, lease, links, term, since, heard, fenced, refusing, proposed, sealedAt>>
 
 \* Its proposal is applied, perhaps late. Or the life is fenced for another
@@ -179,9 +186,9 @@ TypeOK ==
   /\ sent <= mine /\ taken <= mine /\ refusing \subseteq Others
   /\ proposed <= mine /\ sealedAt # None => fenced \/ proposed # None
 
-\* A leader that was deposed answers no read that is older than a lease.
-InvStaleReadsAreBounded == Serves /\ sealedAt # None => mine - sealedAt < Ttl
-\* A lease that a heartbeat extended ends before anybody calls its leader silent.
+\* A leader that was deposed answers no read that is older than its lease.
+InvStaleReadsAreBounded == Serves /\ sealedAt # None => mine - sealedAt < Ttl + Stretch
+\* A leader stops relying on heartbeats alone before anybody calls it silent.
 InvSilenceIsNoSurprise == ~surprised
 \* Who was told that it is fenced serves nothing more.
 InvFencedIsQuiet == told => ~Serves
