@@ -37,6 +37,7 @@ mod listeners;
 mod lost_disk;
 mod open_files;
 mod order;
+mod overload;
 mod pins;
 mod quarantine;
 mod quotas;

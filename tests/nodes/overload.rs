@@ -1,0 +1,107 @@
+//! One client cannot take the memory that all clients of a node share.
+
+use anyhow::{Result, ensure};
+use walrus_load::topic::{self, Topics};
+use walrus_testing::wait::eventually;
+use walrus_tests::{
+    Node, NodeSettings,
+    batches::{request, store},
+    folder,
+    raw::RawClient,
+};
+use walrus_wire::kafka_protocol::{
+    messages::{
+        ApiVersionsRequest, FetchRequest, TopicName,
+        fetch_request::{FetchPartition, FetchTopic},
+    },
+    protocol::StrBytes,
+};
+
+const TOPIC: &str = "shared";
+const MIB: i32 = 1 << 20;
+const FETCH_VERSION: i16 = 11;
+const VALUE_BYTES: usize = 512 << 10;
+
+fn node_with_topic(folder: &tempfile::TempDir, yaml: &str) -> Result<Node> {
+    let node = Node::start(&folder.path().join("data"), NodeSettings::with(yaml))?;
+    topic::create(&node.cluster(), &Topics::one(TOPIC, 1), 1, &[])?;
+    Ok(node)
+}
+
+fn write(node: &Node, batches: usize) -> Result<()> {
+    let mut client = RawClient::connect(node.client_address())?;
+    let batch = request(TOPIC, "k", Some(&vec![7; VALUE_BYTES]), 0);
+    for _ in 0..batches {
+        store(&mut client, &batch)?;
+    }
+    Ok(())
+}
+
+fn fetch(bytes_max: i32) -> FetchRequest {
+    let partition = FetchPartition::default().with_partition_max_bytes(bytes_max);
+    let name = TopicName(StrBytes::from_static_str(TOPIC));
+    let topic = FetchTopic::default().with_topic(name).with_partitions(vec![partition]);
+    FetchRequest::default().with_max_bytes(bytes_max).with_topics(vec![topic])
+}
+
+fn fetched_bytes(node: &Node, bytes_max: i32) -> Result<usize> {
+    let mut client = RawClient::connect(node.client_address())?;
+    let response = client.ask(FETCH_VERSION, &fetch(bytes_max))?;
+    let partition = &response.responses[0].partitions[0];
+    ensure!(partition.error_code == 0, "error {}", partition.error_code);
+    Ok(partition.records.as_ref().map_or(0, bytes::Bytes::len))
+}
+
+fn check_that_health_names_a_stalled_client(node: &Node) -> Result<()> {
+    let health = node.ctl(&["cluster", "health"])?.out;
+    ensure!(health.contains("without progress: client"), "{health}");
+    Ok(())
+}
+
+#[test]
+fn a_fetch_returns_as_many_batches_as_fit_its_limit() -> Result<()> {
+    let folder = folder()?;
+    let node = node_with_topic(&folder, "")?;
+    write(&node, 40)?;
+    // Each batch is a little larger than its value, so the last one does not fit.
+    assert_eq!(fetched_bytes(&node, 16 * MIB)? / VALUE_BYTES, 31);
+    Ok(())
+}
+
+#[test]
+fn consumers_that_read_nothing_are_closed_and_named_when_others_need_their_memory() -> Result<()> {
+    let folder = folder()?;
+    let node = node_with_topic(&folder, "")?;
+    write(&node, 64)?;
+    // The pool for responses has 128 MiB.
+    let mut frozen = Vec::new();
+    for _ in 0..6 {
+        let mut client = RawClient::connect(node.client_address())?;
+        client.send(FETCH_VERSION, &fetch(32 * MIB))?;
+        frozen.push(client);
+    }
+    eventually("a full response for another consumer", || {
+        let batches = fetched_bytes(&node, 32 * MIB)? / VALUE_BYTES;
+        ensure!(batches == 63, "{batches} batches");
+        check_that_health_names_a_stalled_client(&node)
+    })
+}
+
+#[test]
+fn requests_that_never_end_are_closed_and_named_when_others_need_their_memory() -> Result<()> {
+    let folder = folder()?;
+    let small = "{memory: {requests-bytes-max: 8MiB}, client: {request-bytes-max: 4MiB}}";
+    let node = node_with_topic(&folder, small)?;
+    let mut frozen = Vec::new();
+    for _ in 0..3 {
+        let mut client = RawClient::connect(node.client_address())?;
+        client.ask(0, &ApiVersionsRequest::default())?;
+        client.send_bytes(&(4 * MIB).to_be_bytes())?;
+        client.send_bytes(&vec![0; 100 << 10])?;
+        frozen.push(client);
+    }
+    eventually("a finding beside a producer", || {
+        write(&node, 1)?;
+        check_that_health_names_a_stalled_client(&node)
+    })
+}
