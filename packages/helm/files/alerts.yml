@@ -14,7 +14,7 @@ groups:
           runbook: docs/runbooks.md#walrusfailed
       # Only causes fire, not their consequences. The delay leaves time to restart a node.
       - alert: WalrusFinding
-        expr: max by (job, code, subject) (walrus_health_finding{severity!="note", caused_by=""})
+        expr: max by (job, code, subject) (walrus_health_finding{severity!="note", caused_by="", code!="overloaded"})
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -53,6 +53,14 @@ groups:
           summary: "{{ $labels.instance }} serves no clients"
           next: "walrusctl why node NODE"
           runbook: docs/runbooks.md#walrusnodenotready
+      - alert: WalrusOverloaded
+        expr: max by (job, subject) (walrus_health_finding{code="overloaded", severity="warning"})
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.subject }} is short of CPU time or memory"
+          next: "walrusctl cluster health"
+          runbook: docs/runbooks.md#walrusoverloaded
       - alert: WalrusDiskFullSoon
         expr: predict_linear(walrus_disk_free_bytes[30m], 4 * 3600) < walrus_disk_reserve_bytes
         for: 10m
