@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// After so many failures in a row, a user at one address gets one attempt in [`ATTEMPT_EVERY`].
+/// The failures in a row after which a user at one address gets one attempt in [`ATTEMPT_EVERY`].
 const FREE_FAILURES: u32 = 5;
 const ATTEMPT_EVERY: Duration = Duration::from_secs(1);
 /// Failures are forgotten after this time without an attempt.

@@ -95,7 +95,7 @@ impl ElectionTimer {
         }
     }
 
-    /// A round trip, a flush or this process itself has taken so long.
+    /// A round trip, a flush or this process itself has taken `delay_ms`.
     pub fn delayed(&mut self, delay_ms: u64, now: UptimeMs) {
         self.delays.note(delay_ms, now);
     }
@@ -132,7 +132,7 @@ impl ElectionTimer {
         now.since(self.since) < self.quiet_ms(now)
     }
 
-    /// When this voter asks the others for an election, unless it hears from a leader before.
+    /// When this voter asks the others for an election, unless a leader's message arrives first.
     #[must_use]
     pub fn due(&self, chance: Chance, now: UptimeMs) -> UptimeMs {
         let quiet_ms = self.quiet_ms(now);

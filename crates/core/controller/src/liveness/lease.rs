@@ -54,7 +54,8 @@ impl NodeLease {
             return;
         }
         // The time of an election is no delay.
-        let before = self.sent.filter(|_| term == self.term).unwrap_or(sent);
+        let is_same_controller = term == self.term;
+        let before = if is_same_controller { self.sent.unwrap_or(sent) } else { sent };
         self.delays.note(now.since(before), now);
         self.ttl_ms = self.terms.ttl_after(&self.delays, now);
         self.term = term;

@@ -92,7 +92,10 @@ fn slow(node: NodeId, load: &NodeLoad, flush_ms: u64) -> Option<Finding> {
             "look for other work on its disk, or for a limit on the disk's operations".to_owned(),
         )
     } else {
-        let other = load.slowest_node.filter(|_| load.round_trip_ms >= SLOW_MS)?;
+        if load.round_trip_ms < SLOW_MS {
+            return None;
+        }
+        let other = load.slowest_node?;
         (
             format!("a round trip from {node} to {other} takes up to {} ms", load.round_trip_ms),
             format!(

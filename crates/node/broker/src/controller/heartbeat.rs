@@ -19,7 +19,7 @@ use crate::{controller::cluster::Cluster, nodes::is_alone};
 
 /// Interval of the heartbeats.
 const BEAT_EACH: Duration = Duration::from_millis(100);
-/// Their interval while answers are outstanding. The controller misses no node for a slow link.
+/// The interval while responses are outstanding, so that a slow link does not look like silence.
 const BEAT_UNANSWERED: Duration = Duration::from_millis(300);
 /// Pause before a failed heartbeat is repeated.
 const BEAT_AGAIN: Duration = Duration::from_millis(20);

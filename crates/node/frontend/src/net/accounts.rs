@@ -39,7 +39,7 @@ pub(crate) struct Account {
     /// Microseconds per second.
     average_us: AtomicU64,
     takes_turns: AtomicBool,
-    /// So many of its connections wait for a turn of the node at a time, so that clients alternate.
+    /// Limits how many of its connections wait for a turn of the node, so that clients alternate.
     own_turns: Semaphore,
     node_turns: Arc<Semaphore>,
 }

@@ -212,7 +212,7 @@ impl Frames {
     }
 }
 
-/// `memory` is told of the client's progress, if the pieces are charged to it.
+/// Records the client's progress in `memory`, if the pieces are charged to it.
 async fn write_pieces(
     half: &mut WriteHalf,
     pieces: &mut Vec<Bytes>,

@@ -1,4 +1,4 @@
-//! Counts the state of clients for the memory budget, and tells each part when to reject more.
+//! Counts the state of clients for the memory budget, and makes each part reject more at its end.
 
 use std::time::Duration;
 

@@ -17,7 +17,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 const SETTLE_EVERY: Duration = Duration::from_secs(1);
 /// The figures for operators cover this many of those intervals.
 const INTERVALS_SHOWN: usize = 10;
-/// A node whose timer fires so late on average makes its costly clients take turns.
+/// The average delay of the timer from which costly clients take turns.
 const LATE: Duration = Duration::from_millis(5);
 /// Turns last this long, because they are what makes the node punctual again.
 const TURNS_LAST: Duration = Duration::from_secs(5);
@@ -123,7 +123,8 @@ impl Watch {
         self.began = Instant::now();
 
         let budget = *overload.budget.lock();
-        let forget_idle_at = broker.time.retention().filter(|_| budget.rejects(State::Producers));
+        let has_too_many_producers = budget.rejects(State::Producers);
+        let forget_idle_at = if has_too_many_producers { broker.time.retention() } else { None };
         self.of_partitions = memory::of_partitions(&self.frontend, forget_idle_at);
         self.stalled.retain(|(at, _)| at.elapsed() < STALLED_SHOWN);
         let slowest = broker.peers.round_trips.slowest();
@@ -149,12 +150,14 @@ impl Watch {
     }
 
     fn throttled_percent(&self) -> Option<u64> {
+        if self.intervals.len() < INTERVALS_SHOWN {
+            return None;
+        }
         let first = self.intervals.iter().find_map(|interval| interval.cpu_periods)?;
         let last = self.intervals.back()?.cpu_periods?;
-        let is_whole_window = self.intervals.len() == INTERVALS_SHOWN;
         let all = last.all.saturating_sub(first.all);
         let throttled = last.throttled.saturating_sub(first.throttled);
-        (100 * throttled).checked_div(all).filter(|_| is_whole_window)
+        (100 * throttled).checked_div(all)
     }
 }
 

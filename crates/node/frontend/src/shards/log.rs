@@ -30,7 +30,7 @@ use walrus_wire::records::{NewRecord, Records, RecordsError, build_batch_in};
 const READ_BYTES: usize = 1 << 20;
 /// How often the high watermark is checked while records are not committed yet.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
-/// The memory of the process is checked after so many records.
+/// The number of records between two checks of the memory of the process.
 const RECORDS_PER_CHECK: u64 = 1_000;
 /// The size of a batch. A single record is always smaller.
 const BATCH_BYTES: usize = 12 << 20;

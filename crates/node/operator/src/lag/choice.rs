@@ -8,7 +8,7 @@ use walrus_groups::{Listed, State};
 
 use crate::operator::Operator;
 
-/// One group is measured for so many bytes of the memory budget.
+/// The bytes of the memory budget that allow the measurement of one more group.
 const BUDGET_PER_GROUP: u64 = 128 << 10;
 const GROUPS_MIN: usize = 1_000;
 const GROUPS_MAX: usize = 20_000;

@@ -5,13 +5,13 @@ use bytes::{BufMut as _, Bytes, BytesMut};
 use parking_lot::Mutex;
 use walrus_replication::isr::Edition;
 use walrus_types::NodeId;
+use walrus_wire::frame::LENGTH_BYTES;
 
 use crate::{cluster_view::Endpoint, net::replies::Frames};
 
 /// Clients differ in their listener, and in the version of the request.
 const RESPONSES_MAX: usize = 4;
-/// The length of a frame. The correlation id follows it.
-const LENGTH_BYTES: usize = 4;
+/// The length of a frame and its correlation id.
 const START_BYTES: usize = LENGTH_BYTES + size_of::<i32>();
 
 /// All that a response for a client with every permission depends on.

@@ -39,7 +39,7 @@ impl Gathering {
             if found.has_records() {
                 served = Some(found.key.clone());
             }
-            if self.is_told(session.as_deref_mut(), &found, only_news) {
+            if self.is_in_response(session.as_deref_mut(), &found, only_news) {
                 self.push(&mut fetched, found);
             }
         }
@@ -55,14 +55,14 @@ impl Gathering {
     }
 
     /// Whether the response contains the partition.
-    fn is_told(
+    fn is_in_response(
         &self,
         session: Option<&mut Session>,
         found: &PartitionRead,
         only_news: bool,
     ) -> bool {
         let Some(session) = session else { return true };
-        let told = match &found.outcome {
+        let current = match &found.outcome {
             Ok(records) => LastResponse {
                 high_watermark: records.commit.0,
                 last_stable: records.last_stable.0,
@@ -76,7 +76,7 @@ impl Gathering {
                 error: refusal.code.code(),
             },
         };
-        let news = session.has_news(&found.key, told);
+        let news = session.has_news(&found.key, current);
         let is_redirected = found.outcome.as_ref().is_ok_and(|records| records.nearer.is_some());
         news || found.has_records() || is_redirected || !only_news
     }
