@@ -1,5 +1,7 @@
 //! One client cannot take the memory that all clients of a node share.
 
+use std::{net::TcpStream, time::Duration};
+
 use anyhow::{Result, ensure};
 use walrus_load::topic::{self, Topics};
 use walrus_testing::wait::eventually;
@@ -75,10 +77,13 @@ fn consumers_that_read_nothing_are_closed_and_named_when_others_need_their_memor
     write(&node, 64)?;
     // The pool for responses has 128 MiB.
     let mut frozen = Vec::new();
-    for _ in 0..6 {
-        let mut client = RawClient::connect(node.client_address())?;
-        client.send(FETCH_VERSION, &fetch(32 * MIB))?;
-        frozen.push(client);
+    for _ in 0..4 {
+        let socket = TcpStream::connect(node.client_address())?;
+        socket.set_read_timeout(Some(Duration::from_secs(60)))?;
+        RawClient::over(socket.try_clone()?).send(FETCH_VERSION, &fetch(32 * MIB))?;
+        // Fetches that run at the same time divide the pool, and would leave room for another one.
+        socket.peek(&mut [0])?;
+        frozen.push(socket);
     }
     eventually("a full response for another consumer", || {
         let batches = fetched_bytes(&node, 32 * MIB)? / VALUE_BYTES;
