@@ -43,6 +43,7 @@ use crate::{
     rack_counters::RackCounters,
     replica::{Coordinators, Replicas},
     retention_stats::RetentionStats,
+    retries::Retries,
     scrub_stats::Scrubs,
     settings::SettingsCache,
     topic_config,
@@ -157,6 +158,8 @@ pub struct Broker {
     pub(crate) failures: Failures,
     /// Notified when this broker is an unconfirmed member of a further segment.
     pub(crate) unconfirmed: Notify,
+    /// Of the markers that transactions send to their partitions.
+    pub marker_retries: Retries,
     topic_configs: RwLock<HashMap<TopicId, Resolved>>,
     drain: watch::Sender<bool>,
     clients: OnceLock<Weak<dyn ServesClients>>,
@@ -227,6 +230,7 @@ impl Broker {
             sealed_transactions: SealedTransactions::default(),
             failures: Failures::default(),
             unconfirmed: Notify::new(),
+            marker_retries: Retries::default(),
             topic_configs: RwLock::default(),
             drain: watch::Sender::new(false),
         })

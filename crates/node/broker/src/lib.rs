@@ -51,6 +51,7 @@ pub mod quarantine;
 pub mod rack_counters;
 pub mod replica;
 mod retention_stats;
+pub mod retries;
 pub mod rpc;
 pub mod runtimes;
 mod schemas;

@@ -228,7 +228,7 @@ async fn work(links: Arc<Links>, Order { source, partition }: Order) {
         let has_failed = problem.is_some();
         let had_contact = end_attempt(&worker, job, problem);
         backoff = if had_contact { PAUSE_MIN } else { (backoff * 2).min(PAUSE_MAX) };
-        sleep(if has_failed { backoff } else { PAUSE_MIN }).await;
+        worker.links.retries.wait(if has_failed { backoff } else { PAUSE_MIN }).await;
         problem = attempt(&worker, job).await.err();
     }
 }

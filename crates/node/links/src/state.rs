@@ -8,7 +8,7 @@ use std::{
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tracing::{info, warn};
-use walrus_broker::Broker;
+use walrus_broker::{Broker, retries::Retries};
 use walrus_frontend::Frontend;
 use walrus_kafka_client::{Client, Located};
 use walrus_link::settings::Settings;
@@ -44,6 +44,8 @@ pub struct Links {
     pub(crate) is_disk_short: AtomicBool,
     /// When the last whole copy of the schemas began. The lock is held during a copy.
     pub(crate) schemas_copied: tokio::sync::Mutex<Option<Instant>>,
+    /// Of the partitions that cannot be copied.
+    pub(crate) retries: Retries,
 }
 
 /// The results of the last round over the topics and groups of a link.
@@ -132,6 +134,7 @@ impl Links {
             group_locks: Default::default(),
             is_disk_short: AtomicBool::default(),
             schemas_copied: tokio::sync::Mutex::default(),
+            retries: Retries::default(),
         })
     }
 

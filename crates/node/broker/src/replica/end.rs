@@ -239,7 +239,7 @@ impl Replicas {
                 break;
             }
             drop(turn);
-            tokio::time::sleep(SAVE_PAUSE).await;
+            self.jobs.retries.wait(SAVE_PAUSE).await;
             if replica.is_closed() {
                 return;
             }
@@ -274,7 +274,7 @@ impl Replicas {
                 Err(why) => {
                     walrus_types::rare::Branch::SealPullFailed.reached();
                     debug!(segment = %replica.id(), %why, "cannot copy missing records from another replica; will retry");
-                    tokio::time::sleep(pause).await;
+                    self.jobs.retries.wait(pause).await;
                     pause = (pause * 2).min(PULL_PAUSE_MAX);
                 }
             }
@@ -337,7 +337,7 @@ impl Replicas {
             drop(turn);
             match outcome {
                 Ok(()) => return true,
-                Err(Unstored::Busy) => tokio::time::sleep(BUSY_PAUSE).await,
+                Err(Unstored::Busy) => self.jobs.retries.wait(BUSY_PAUSE).await,
                 Err(Unstored::Gone) => {
                     self.forget(replica);
                     return false;

@@ -8,7 +8,6 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use tokio::time::sleep;
 use tracing::{info, warn};
 use walrus_metadata::{Chain, Gap, Sealed};
 use walrus_replication::{DividedTransaction, ProducerTable};
@@ -101,7 +100,7 @@ impl Replicas {
             let mut pause = PAUSE_MIN;
             while let Err(why) = Box::pin(replicas.complete(id)).await {
                 warn!(segment = %id, %why, "cannot replace the damaged parts of a segment now; will retry");
-                sleep(pause).await;
+                replicas.jobs.retries.wait(pause).await;
                 pause = (pause * 2).min(PAUSE_MAX);
             }
         });
@@ -151,7 +150,7 @@ impl Replicas {
                 return Ok(());
             }
             drop(alone);
-            sleep(pause).await;
+            self.jobs.retries.wait(pause).await;
             pause = (pause * 2).min(COMPLETION_PAUSE_MAX);
             self.finish_soon(id);
         }

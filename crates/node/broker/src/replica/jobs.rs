@@ -12,7 +12,7 @@ use tokio::{
 use tracing::error;
 use walrus_host::spawn_blocking;
 
-use crate::peer::PeerError;
+use crate::{peer::PeerError, retries::Retries};
 
 /// Concurrent tasks that use this disk.
 const TURNS: usize = 8;
@@ -29,6 +29,7 @@ const READ_BACKS: usize = TURNS / 2;
 #[derive(Debug)]
 pub(super) struct Jobs {
     runtime: Handle,
+    pub(super) retries: Retries,
     turns: Arc<Semaphore>,
     pulls: Arc<Semaphore>,
     seal_copies: Arc<Semaphore>,
@@ -42,6 +43,7 @@ impl Jobs {
     pub(super) fn start() -> Self {
         Self {
             runtime: Handle::current(),
+            retries: Retries::default(),
             turns: Arc::new(Semaphore::new(TURNS)),
             pulls: Arc::new(Semaphore::new(PULLS)),
             seal_copies: Arc::new(Semaphore::new(SEAL_COPIES)),

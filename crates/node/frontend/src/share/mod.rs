@@ -11,7 +11,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use parking_lot::Mutex;
-use walrus_broker::{Broker, partition::Partition};
+use walrus_broker::{Broker, partition::Partition, retries::Retries};
 use walrus_types::TopicPartition;
 use walrus_wire::kafka_protocol::error::ResponseError;
 
@@ -31,6 +31,8 @@ const SESSIONS_MAX: usize = 10_000;
 pub(crate) struct Shares {
     queues: Mutex<BTreeMap<QueueId, Arc<LiveQueue>>>,
     sessions: Mutex<BTreeMap<SessionId, Arc<Session>>>,
+    /// Of the queues that cannot store their state or their dead letters.
+    pub(crate) retries: Retries,
 }
 
 /// The partition comes first, so that the queues of a partition are neighbours in a map.

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use tracing::warn;
 use walrus_broker::{
     Broker, ask,
@@ -105,7 +105,7 @@ pub(super) async fn write_all(
             );
         }
         left = unwritten.into_iter().map(|(partition, _)| partition).collect();
-        sleep(pause).await;
+        broker.marker_retries.wait(pause).await;
         pause = (pause * 2).min(PAUSE_MAX);
     }
 }

@@ -116,7 +116,7 @@ pub(super) async fn run(frontend: &Arc<Frontend>, live: &LiveQueue) {
             let began = Instant::now();
             if let Err(why) = Box::pin(writer.write_all(&owed)).await {
                 writer.report_failure(began, why.message);
-                sleep(RETRY_AFTER).await;
+                frontend.shares.retries.wait(RETRY_AFTER).await;
                 continue;
             }
         }

@@ -139,7 +139,7 @@ async fn report_failure_and_pause(frontend: &Frontend, live: &LiveQueue, why: &R
             &format_args!("group {}: {}", live.group, why.message),
         );
     }
-    sleep(RETRY_AFTER).await;
+    frontend.shares.retries.wait(RETRY_AFTER).await;
 }
 
 /// The key under which the broker counts the failures of a group's queue.
