@@ -52,6 +52,8 @@ const BLOCKED_MAX: Duration = Duration::from_secs(1);
 /// How long the admin port stays open after a failed bootstrap, so that the operator can read the
 /// reason.
 const TELL_WHY: Duration = Duration::from_secs(2);
+/// With a second thread, a probe of liveness need not wait for one long question.
+const OPERATOR_THREADS: usize = 2;
 
 /// Runs the node until it is stopped.
 ///
@@ -95,9 +97,13 @@ pub async fn live(
     observer: impl Fn(&Arc<Operator>) + Send + Sync + 'static,
 ) -> Result<()> {
     let mut begun = Instant::now();
-    let control =
-        ControlRuntime::start().context("cannot start the thread of the control plane")?;
-    let runtimes = Runtimes { control: control.handle(), data: Handle::current() };
+    let control = OwnRuntime::start("walrus-control", 1)?;
+    let operator = OwnRuntime::start("walrus-operator", OPERATOR_THREADS)?;
+    let runtimes = Runtimes {
+        control: control.handle(),
+        operator: operator.handle(),
+        data: Handle::current(),
+    };
     let systemd = Systemd::from_env();
     tokio::spawn(systemd.clone().feed_watchdog());
     let certificates = Certificates::load(&config)?;
@@ -127,13 +133,12 @@ pub async fn live(
 }
 
 /// Runs until it is dropped, which a task of another runtime may do.
-struct ControlRuntime(Option<Runtime>);
+struct OwnRuntime(Option<Runtime>);
 
-impl ControlRuntime {
-    fn start() -> std::io::Result<Self> {
-        let runtime =
-            walrus_host::runtime().worker_threads(1).thread_name("walrus-control").build()?;
-        Ok(Self(Some(runtime)))
+impl OwnRuntime {
+    fn start(name: &str, threads: usize) -> Result<Self> {
+        let built = walrus_host::runtime().worker_threads(threads).thread_name(name).build();
+        Ok(Self(Some(built.with_context(|| format!("cannot start the threads {name}"))?)))
     }
 
     fn handle(&self) -> Handle {
@@ -141,7 +146,7 @@ impl ControlRuntime {
     }
 }
 
-impl Drop for ControlRuntime {
+impl Drop for OwnRuntime {
     fn drop(&mut self) {
         if let Some(runtime) = self.0.take() {
             runtime.shutdown_background();
@@ -180,19 +185,7 @@ async fn serve(lasting: Lasting<'_>, begun: Instant, signals: &mut Signals) -> R
     log_start(config, &data_dir);
     let health = Health::new("reading the log").reported_to(systemd.clone());
     let tasks = Tasks::default();
-    let hooks = config.node.test_hooks.then(|| Hooks {
-        tasks: tasks.clone(),
-        disk_reserve_bytes: config.storage.disk_reserve_bytes,
-    });
-    let admin = AdminServer::start(
-        &config.admin,
-        Policy::new(config),
-        certificates.map(|all| Arc::clone(&all.server)),
-        health.clone(),
-        metrics.clone(),
-        hooks,
-    )?
-    .with_registry(config)?;
+    let admin = open_admin_port(lasting, &health, &tasks)?;
     if let Err(why) = data_dir.note_admin(banner::reachable(admin.address())) {
         warn!(%why, "health checks of containers will fail: cannot save the admin port");
     }
@@ -237,6 +230,27 @@ async fn serve(lasting: Lasting<'_>, begun: Instant, signals: &mut Signals) -> R
     peer_port.stop().await;
     admin.stop(ADMIN_STOP).await;
     ended
+}
+
+/// The registry's port stays on the runtime of the clients, because applications use it.
+fn open_admin_port(lasting: Lasting<'_>, health: &Health, tasks: &Tasks) -> Result<AdminServer> {
+    let Lasting { config, metrics, certificates, runtimes, .. } = lasting;
+    let hooks = config.node.test_hooks.then(|| Hooks {
+        tasks: tasks.clone(),
+        disk_reserve_bytes: config.storage.disk_reserve_bytes,
+    });
+    let operator_runtime = runtimes.operator.enter();
+    let mut admin = AdminServer::start(
+        &config.admin,
+        Policy::new(config),
+        certificates.map(|all| Arc::clone(&all.server)),
+        health.clone(),
+        metrics.clone(),
+        hooks,
+    )?;
+    admin.watch_for_hangs(runtimes.data.clone());
+    drop(operator_runtime);
+    Ok(admin.with_registry(config)?)
 }
 
 fn log_start(config: &Config, data_dir: &DataDir) {

@@ -11,6 +11,7 @@ mod attempts;
 mod bootstrap;
 mod caller;
 mod guard;
+mod hangs;
 mod hooks;
 mod listener;
 mod registry;

@@ -2,7 +2,7 @@
 
 use std::{io, net::SocketAddr, sync::Arc};
 
-use tokio::{sync::watch, task::JoinSet};
+use tokio::{runtime::Handle, sync::watch, task::JoinSet};
 use walrus_broker::counters::Metrics;
 use walrus_config::{AdminConfig, Config, HostPort};
 use walrus_host::net::{TcpListener, listen};
@@ -12,6 +12,7 @@ use walrus_tls::Acceptor;
 use super::{
     BootstrapSignal, Health, Hooks, Policy,
     caller::Caller,
+    hangs::Hangs,
     listener::{Bounded, Encryption},
     registry, routes,
     sources::Sources,
@@ -39,10 +40,12 @@ pub struct AdminServer {
     encryption: Option<Encryption>,
     stop: watch::Sender<bool>,
     served: JoinSet<io::Result<()>>,
+    /// In a set, so that it ends with the port.
+    watcher: JoinSet<()>,
 }
 
 impl AdminServer {
-    /// Opens the port. With `hooks` there are routes for fault injection.
+    /// Opens the port in the current runtime. With `hooks` there are routes for fault injection.
     ///
     /// # Errors
     /// The address is not available.
@@ -57,6 +60,7 @@ impl AdminServer {
         let (listener, address) = bind("admin", config.listen())?;
         let sources = Sources {
             health,
+            hangs: Hangs::default(),
             metrics,
             facts: Arc::default(),
             operator: Arc::default(),
@@ -72,9 +76,15 @@ impl AdminServer {
             encryption,
             stop: watch::Sender::new(false),
             served: JoinSet::new(),
+            watcher: JoinSet::new(),
         };
         server.accept(listener, super::listener::CONNECTIONS_MAX, router);
         Ok(server)
+    }
+
+    /// Makes the node count as failed while the runtime of its clients hangs.
+    pub fn watch_for_hangs(&mut self, of_clients: Handle) {
+        self.watcher.spawn(self.sources.hangs.clone().watch(of_clients));
     }
 
     /// Also opens the port of the schema registry, if it has one.

@@ -202,6 +202,8 @@ pub enum Feature {
     DamageRolls,
     /// The file with a node's last known time has a checksum.
     ClockChecksum,
+    /// The questions of operators have a connection of their own between brokers.
+    OperatorLane,
 }
 
 impl Feature {
@@ -257,7 +259,8 @@ impl Feature {
             | Self::DiskHistory
             | Self::DamagedRanges
             | Self::DamageRolls
-            | Self::ClockChecksum => FeatureLevel(5),
+            | Self::ClockChecksum
+            | Self::OperatorLane => FeatureLevel(5),
         }
     }
 }

@@ -19,7 +19,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::{sync::watch, time::sleep};
 use walrus_admin_api::rack::Cause;
-use walrus_metadata::{Feature, Metadata};
+use walrus_metadata::{Feature, Features, Metadata};
 use walrus_raft::{CallError, Lane};
 use walrus_types::{BrokerEpoch, NodeId, Offset, TopicId};
 
@@ -71,6 +71,18 @@ impl NodeRequest {
     /// to `Get` is returned again, because nobody confirms its delivery.
     const fn may_repeat(&self) -> bool {
         matches!(self, Self::Get { .. } | Self::Read { .. })
+    }
+
+    /// Nobody should wait behind a segment that is copied, nor an operator behind clients.
+    fn lane(&self, features: Features) -> Lane {
+        let is_question = matches!(self, Self::Lag | Self::Vitals);
+        if is_question && features.allows(Feature::OperatorLane) {
+            Lane::Operator
+        } else if features.allows(Feature::RequestLane) {
+            Lane::Request
+        } else {
+            Lane::Copy
+        }
     }
 
     /// Why the request and its response travel between racks.
@@ -158,10 +170,7 @@ pub async fn ask(
         return Err(RequestError::NotHere(format!("{node} is fenced")));
     }
     let at = (known.addresses.peer.host.as_str(), known.addresses.peer.port);
-    // A connection of its own, so that nobody waits behind a segment that is copied.
-    let has_lane = metadata.features().allows(Feature::RequestLane);
-    let lane = if has_lane { Lane::Request } else { Lane::Copy };
-    let how = (lane, Subject::Rpc);
+    let how = (request.lane(metadata.features()), Subject::Rpc);
     let body = join(request, payload);
     let fenced = until_fenced(broker.raft.watch(), node, known.broker_epoch);
     let asked = tokio::select! {

@@ -1,8 +1,7 @@
-//! The two runtimes of a node.
+//! The three runtimes of a node, each with its own threads, sockets and timers.
 //!
-//! Raft, heartbeats and the controller have a thread of their own, with their own sockets and
-//! timers. So they never wait behind the requests of clients. All that touches partitions stays on
-//! the other runtime, because its work grows with the load.
+//! Raft, heartbeats and the controller never wait behind the requests of clients, and neither do the
+//! questions of operators. Those two are apart, because one question can take long.
 
 use tokio::{runtime::Handle, task::JoinSet};
 use walrus_raft::Lane;
@@ -11,21 +10,25 @@ use crate::tasks::whole;
 
 #[derive(Debug, Clone)]
 pub struct Runtimes {
+    /// For Raft, heartbeats and the controller. Work that grows with the partitions must not run here.
     pub control: Handle,
-    /// For clients, replication and operators.
+    /// For the admin port, and for its questions to other nodes.
+    pub operator: Handle,
+    /// For clients, replication and background work.
     pub data: Handle,
 }
 
 impl Runtimes {
-    /// The current runtime does both jobs. This is for tools and tests, which have no clients.
+    /// The current runtime does all jobs. This is for tools and tests, which have no clients.
     pub(crate) fn shared() -> Self {
-        Self { control: Handle::current(), data: Handle::current() }
+        Self { control: Handle::current(), operator: Handle::current(), data: Handle::current() }
     }
 
     /// The runtime of the connections on this lane.
     pub(crate) const fn of(&self, lane: Lane) -> &Handle {
         match lane {
             Lane::Control => &self.control,
+            Lane::Operator => &self.operator,
             Lane::Bulk | Lane::Append | Lane::Copy | Lane::Request => &self.data,
         }
     }

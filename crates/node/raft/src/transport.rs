@@ -35,6 +35,8 @@ pub enum Lane {
     Copy,
     /// What one broker asks another for a client or an operator who waits.
     Request,
+    /// The questions of operators, which must not wait behind the work for clients.
+    Operator,
 }
 
 /// Why a request has no response.

@@ -247,7 +247,9 @@ impl PeerReader {
     /// The handshake is complete: frames may now be as long as the lane needs.
     pub(crate) fn greeted(&mut self, lane: Lane) {
         self.bytes_max = match lane {
-            Lane::Control | Lane::Bulk | Lane::Copy | Lane::Request => FRAME_BYTES_MAX,
+            Lane::Control | Lane::Bulk | Lane::Copy | Lane::Request | Lane::Operator => {
+                FRAME_BYTES_MAX
+            }
             Lane::Append => APPEND_FRAME_BYTES_MAX,
         };
     }

@@ -155,6 +155,7 @@ mod lane {
             Lane::Append => 3,
             Lane::Copy => 4,
             Lane::Request => 5,
+            Lane::Operator => 6,
         })
     }
 
@@ -165,6 +166,7 @@ mod lane {
             3 => Ok(Lane::Append),
             4 => Ok(Lane::Copy),
             5 => Ok(Lane::Request),
+            6 => Ok(Lane::Operator),
             other => Err(D::Error::custom(format!("no lane has the number {other}"))),
         }
     }
@@ -189,7 +191,9 @@ mod tests {
 
     #[test]
     fn a_hello_comes_back_as_it_went_and_no_part_of_it_does() {
-        for lane in [Lane::Control, Lane::Bulk, Lane::Append, Lane::Copy, Lane::Request] {
+        for lane in
+            [Lane::Control, Lane::Bulk, Lane::Append, Lane::Copy, Lane::Request, Lane::Operator]
+        {
             let hello = Hello { lane, ..hello() };
             assert_eq!(Hello::decode(&hello.encode()), Ok(hello));
         }

@@ -243,7 +243,8 @@ impl ReplicationStreams {
         let events = Arc::clone(events);
         let keeps = Arc::clone(&stream);
         let mut stopping = self.tasks.stopping();
-        self.tasks.spawn("replication stream", async move {
+        // The request of an operator may be the first that needs this stream.
+        self.tasks.spawn_on(&self.peers.runtimes().data, "replication stream", async move {
             tokio::select! {
                 () = streams.keep(&keeps, &events) => {}
                 () = stopping.requested() => {}

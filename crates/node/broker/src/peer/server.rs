@@ -254,10 +254,10 @@ async fn begin(
         return debug!(%address, "connection to the peer port is not from a broker");
     };
     let hello = Hello::decode(&first);
-    if !hello.as_ref().is_ok_and(|hello| hello.lane == Lane::Control) {
+    let Ok(Hello { lane: lane @ (Lane::Control | Lane::Operator), .. }) = hello else {
         return serve(stream, hello, address, handler, budget).await;
-    }
-    run_on(&handler.runtimes().control, async move {
+    };
+    run_on(handler.runtimes().of(lane), async move {
         match stream.move_to_current_runtime() {
             Ok(()) => serve(stream, hello, address, handler, budget).await,
             Err(error) => warn!(%error, "cannot set up a broker connection"),
