@@ -4,6 +4,11 @@ use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
 use walrus_testing::process;
+use walrus_tests::raw::RawClient;
+use walrus_wire::kafka_protocol::{
+    messages::{MetadataRequest, metadata_request::MetadataRequestTopic},
+    protocol::StrBytes,
+};
 
 use crate::tool::{WALRUSCTL, World, done, expect, say, walrusctl};
 
@@ -20,6 +25,21 @@ quotas:
   - {user: alice, client-id: <default>, limits: {producer_byte_rate: 1MiB}}
   - {ip: 10.0.0.1, limits: {connection_creation_rate: 5}}
 ";
+
+#[test]
+fn undo_passes_over_a_topic_that_a_client_has_auto_created() -> Result<()> {
+    let world = World::new()?;
+    let node = &world.node;
+    done(node, "config set topics.partitions=4 --yes")?;
+    let used = MetadataRequestTopic::default().with_name(Some(StrBytes::from("used").into()));
+    let request = MetadataRequest::default().with_topics(Some(vec![used]));
+    RawClient::connect(node.client_address())?.ask(1, &request)?;
+    expect(node, "event list", 0, "(auto-create)")?;
+    done(node, "undo --yes")?;
+    let exported = done(node, "export")?;
+    ensure!(exported.contains("used") && !exported.contains("topics.partitions"), "{exported}");
+    Ok(())
+}
 
 #[test]
 fn an_export_makes_an_empty_cluster_equal_and_outlives_a_crash() -> Result<()> {

@@ -26,6 +26,24 @@ pub struct Author {
     pub at: TimestampMs,
 }
 
+/// Ends the name of a client that has only used a missing topic, and has not asked for its creation.
+const BY_USE: &str = " (auto-create)";
+
+impl Author {
+    /// Its name in the entry of a topic that is created because it has used that topic.
+    #[must_use]
+    pub fn name_by_use(&self) -> String {
+        let kept = self.name.floor_char_boundary(TEXT_BYTES_MAX - BY_USE.len());
+        format!("{}{BY_USE}", &self.name[..kept])
+    }
+
+    /// Whether somebody has asked for the change.
+    #[must_use]
+    pub fn has_asked(&self) -> bool {
+        !self.name.is_empty() && !self.name.ends_with(BY_USE)
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// The metadata version that the command has made.

@@ -102,7 +102,7 @@ fn is_replication_factor(entry: &Entry) -> bool {
     matches!(&entry.change, Change::Value(value) if value.key == REPLICATION_FACTOR)
 }
 
-/// False for what the cluster does by itself, and for the reason that follows a change.
+/// False for what the cluster does by itself, for auto-created topics, and for the reason that follows a change.
 fn is_change_of_operator(entry: &Entry) -> bool {
     let (name, is_note) = match &entry.change {
         Change::Node { .. } => return false,
@@ -110,7 +110,7 @@ fn is_change_of_operator(entry: &Entry) -> bool {
         Change::Topic { name, .. } => (name, false),
         Change::Value(value) => (&value.name, value.of == Subject::Command),
     };
-    !entry.author.name.is_empty() && !is_note && !INTERNAL_TOPICS.contains(&name.as_str())
+    entry.author.has_asked() && !is_note && !INTERNAL_TOPICS.contains(&name.as_str())
 }
 
 pub(super) fn command(value: &Value) -> Option<String> {

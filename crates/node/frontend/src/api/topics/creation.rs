@@ -42,7 +42,8 @@ pub(crate) async fn create_with_defaults(
     names: &[TopicName],
 ) -> Vec<Result<TopicId, Refusal>> {
     let topics: Vec<TopicSpec> = names.iter().map(|name| TopicSpec::named(name.as_str())).collect();
-    let made = create(broker, &topics, false).await;
+    let author = walrus_raft::author().name_by_use();
+    let made = walrus_raft::on_behalf_of(author, create(broker, &topics, false)).await;
     made.into_iter().map(|made| made.map(|made| made.id)).collect()
 }
 
