@@ -4,20 +4,22 @@
 use bytes::{BufMut as _, Bytes, BytesMut};
 use parking_lot::Mutex;
 use walrus_replication::isr::Edition;
-use walrus_types::NodeId;
+use walrus_types::{NodeId, TopicId};
 use walrus_wire::frame::LENGTH_BYTES;
 
 use crate::{cluster_view::Endpoint, net::replies::Frames};
 
-/// Clients differ in their listener, and in the version of the request.
+/// Clients differ in their listener, their permissions and the version of the request.
 const RESPONSES_MAX: usize = 4;
 /// The length of a frame and its correlation id.
 const START_BYTES: usize = LENGTH_BYTES + size_of::<i32>();
 
-/// All that a response for a client with every permission depends on.
+/// All that a response depends on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Inputs {
     pub(super) metadata_version: u64,
+    /// The topics that the client may not see.
+    pub(super) hidden: Vec<TopicId>,
     pub(super) lost: Vec<NodeId>,
     pub(super) lag: Edition,
     pub(super) without_listener: Vec<NodeId>,
@@ -60,6 +62,7 @@ mod tests {
     fn inputs(metadata_version: u64, version: i16) -> Inputs {
         Inputs {
             metadata_version,
+            hidden: Vec::new(),
             lost: Vec::new(),
             lag: Edition::default(),
             without_listener: Vec::new(),
@@ -82,6 +85,8 @@ mod tests {
             assert_eq!(found.pieces().concat(), encoded(99, version));
         }
         assert!(all.find(&inputs(8, 12), 99).is_none());
+        let limited = Inputs { hidden: vec![TopicId::default()], ..inputs(7, 12) };
+        assert!(all.find(&limited, 99).is_none());
         all.keep(inputs(8, 12), encoded(1, 12));
         assert!(all.find(&inputs(7, 1), 99).is_none());
     }

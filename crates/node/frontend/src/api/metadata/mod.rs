@@ -131,11 +131,15 @@ pub(crate) async fn begin(
 
 /// The response, which is empty if it cannot be encoded.
 fn encoded(frontend: &Frontend, head: &Head, seen: &ClusterView, asked: MetadataQuery) -> Frames {
-    if asked.wanted.is_some() || !asked.access.is_unlimited() {
+    let wants_operations = asked.topic_operations || asked.cluster_operations;
+    let has_own_operations = wants_operations && !asked.access.is_unlimited();
+    if asked.wanted.is_some() || has_own_operations {
         return head.frames(&respond(frontend, seen, asked));
     }
+    let hidden = seen.metadata.topics().filter(|topic| !asked.access.sees_topic(&topic.name));
     let inputs = Inputs {
         metadata_version: seen.metadata.applied(),
+        hidden: hidden.map(|topic| topic.id).collect(),
         lost: seen.lost.clone(),
         lag: seen.lag.edition(),
         without_listener: seen.without_listener.clone(),
