@@ -11,10 +11,14 @@ cluster:
     storage.wal-ring-bytes: 64MiB
 
 topics:
+  # Frozen consumers take the first topic by name.
+  bulk: {partitions: 3, replication-factor: 3}
   orders: {partitions: 6, replication-factor: 3}
   wide: {partitions: 1000, replication-factor: 3}
 
 workloads:
+  bulk-writers: {produce: bulk, rate: 10/s, value-size: 64KiB}
+  wide-readers: {consume: wide}
   writers: {produce: orders, rate: 100/s}
   readers: {consume: orders, group: readers}
 
@@ -27,10 +31,11 @@ phases:
       - {at: 21s, careless-clients: reconnect, for: 15s}
 
   memory:
-    lasts: 50s
+    lasts: 60s
     steps:
-      - {at: 0s, limit-memory: all, to: 256MiB, for: 40s}
+      - {at: 0s, limit-memory: all, to: 256MiB, for: 50s}
       - {at: 15s, careless-clients: invent-groups, for: 20s}
+      - {at: 36s, careless-clients: freeze, for: 10s}
 
   calm:
     lasts: 10s

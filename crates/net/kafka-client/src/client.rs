@@ -101,6 +101,12 @@ impl Client {
         Self { connections: Arc::default(), ..self.clone() }
     }
 
+    /// The same as [`Client::apart`], but this node is the first that it asks.
+    #[must_use]
+    pub fn apart_at(&self, first: Endpoint) -> Self {
+        Self { preferred: Arc::new(Mutex::new(Some(first))), ..self.apart() }
+    }
+
     /// Sends a request to the first node that responds.
     pub(crate) async fn ask_any<R: Ask>(&self, request: &R) -> Result<R::Response, Error> {
         let mut first = None;

@@ -115,6 +115,20 @@ impl Client {
         }
     }
 
+    /// Asks for a whole partition and never reads the response, as a consumer whose process is
+    /// stopped. Playbooks use this. The connection is of no use afterwards, and ends with the client.
+    ///
+    /// # Errors
+    /// [`Error`].
+    pub async fn fetch_and_freeze(&self, topic: &str, index: i32) -> Result<(), Error> {
+        let from = self.offset(topic, index, At::Beginning).await?;
+        let isolation = Isolation::Uncommitted;
+        let fetch = PartitionFetch { topic, index, from, bytes_max: i32::MAX, isolation };
+        let connection = self.node(self.leader(topic, index).await?).await?;
+        connection.freeze();
+        connection.begin(&fetch.request(), self.limits().answer).await.map(drop)
+    }
+
     async fn fetch_once(&self, leader: i32, fetch: &PartitionFetch<'_>) -> Result<Fetched, Error> {
         let about = || format!("{}/{}", fetch.topic, fetch.index);
         let response = self.ask_node(leader, &fetch.request(), self.limits().answer).await?;

@@ -83,7 +83,7 @@ fn value(kind: Kind) -> Value {
             json!({ "enum": ["latest", "earlier-time", "damaged-segment", "old-cluster"] })
         }
         Kind::Damaged => json!({ "enum": ["state", "index", "records", "files", "object"] }),
-        Kind::Habit => json!({ "enum": ["flood", "reconnect", "invent-groups"] }),
+        Kind::Habit => json!({ "enum": ["flood", "reconnect", "invent-groups", "freeze"] }),
         Kind::Direction => json!({ "enum": ["both", "in", "out"] }),
         Kind::Codecs => {
             let codec = json!({ "enum": ["none", "gzip", "snappy", "lz4", "zstd", "all"] });

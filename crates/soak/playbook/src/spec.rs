@@ -542,7 +542,7 @@ pub enum RestoreCase {
     OldCluster,
 }
 
-/// What careless clients do, without a pause.
+/// What careless clients do.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Habit {
@@ -552,6 +552,8 @@ pub enum Habit {
     Reconnect,
     /// They commit an offset for a new group each time.
     InventGroups,
+    /// They ask for records, and never read the response.
+    Freeze,
 }
 
 /// The blocked directions of a connection.

@@ -12,6 +12,7 @@ impl Habit {
             Self::Flood => "ask for the metadata of all topics without a pause",
             Self::Reconnect => "open a connection for each request",
             Self::InventGroups => "invent a group for each commit",
+            Self::Freeze => "ask for records and never read them",
         }
     }
 }

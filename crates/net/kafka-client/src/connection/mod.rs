@@ -19,7 +19,7 @@ use std::{
 use bytes::{Bytes, BytesMut};
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _},
-    sync::{mpsc, oneshot},
+    sync::{Notify, mpsc, oneshot},
     task::JoinHandle,
     time::{Instant, timeout, timeout_at},
 };
@@ -93,6 +93,8 @@ pub(crate) struct Connection {
     correlation_id: AtomicI32,
     requests: mpsc::Sender<Sent>,
     ended: Arc<OnceLock<Closed>>,
+    /// Makes the task stop reading.
+    frozen: Arc<Notify>,
     task: JoinHandle<()>,
 }
 
@@ -153,7 +155,8 @@ impl Connection {
         };
         let (requests, queue) = mpsc::channel(IN_FLIGHT_MAX);
         let ended = Arc::new(OnceLock::new());
-        let task = tokio::spawn(drive(stream, queue, Arc::clone(&ended)));
+        let frozen = Arc::new(Notify::new());
+        let task = tokio::spawn(drive(stream, queue, Arc::clone(&ended), Arc::clone(&frozen)));
         let connection = Arc::new(Self {
             address: address.clone(),
             supported: OnceLock::new(),
@@ -161,6 +164,7 @@ impl Connection {
             correlation_id: AtomicI32::new(0),
             requests,
             ended,
+            frozen,
             task,
         });
         let supported = connection.negotiate(answer_max).await?;
@@ -178,6 +182,11 @@ impl Connection {
         }
         Error::check(response.error_code, None, || self.address.to_string())?;
         Ok(Supported::of(&response))
+    }
+
+    /// Reads no response from now on.
+    pub(crate) fn freeze(&self) {
+        self.frozen.notify_one();
     }
 
     /// Whether requests can still be sent.
@@ -338,13 +347,25 @@ fn encode<R: Ask>(correlation_id: i32, version: i16, request: &R) -> Result<Byte
 }
 
 /// Sends and receives frames until the connection is closed or dropped.
-async fn drive(stream: Stream, queue: mpsc::Receiver<Sent>, ended: Arc<OnceLock<Closed>>) {
-    let (reader, writer) = stream.into_split();
+async fn drive(
+    stream: Stream,
+    queue: mpsc::Receiver<Sent>,
+    ended: Arc<OnceLock<Closed>>,
+    frozen: Arc<Notify>,
+) {
+    let (mut reader, writer) = stream.into_split();
     let (in_flight, mut waiting) = mpsc::channel(IN_FLIGHT_MAX);
     let mut queue = queue;
+    let receiving = async {
+        tokio::select! {
+            biased;
+            () = frozen.notified() => std::future::pending().await,
+            why = receive(&mut reader, &mut waiting) => why,
+        }
+    };
     let why = tokio::select! {
         why = send(writer, &mut queue, in_flight) => why,
-        why = receive(reader, &mut waiting) => why,
+        why = receiving => why,
     };
     // Sets the reason before it wakes the waiting callers.
     let _first = ended.set(why);
@@ -373,10 +394,10 @@ async fn send(
     Closed::Here
 }
 
-async fn receive(mut reader: ReadHalf, waiting: &mut mpsc::Receiver<Waiting>) -> Closed {
+async fn receive(reader: &mut ReadHalf, waiting: &mut mpsc::Receiver<Waiting>) -> Closed {
     loop {
         // Reads before it waits for a request, so that it notices when an idle connection is closed.
-        let frame = match read_frame(&mut reader).await {
+        let frame = match read_frame(reader).await {
             Ok(frame) => frame,
             Err(why) => return why,
         };

@@ -164,8 +164,9 @@ pub const FAULTS: &[Verb] = &[
     Verb {
         name: "careless-clients",
         kind: Kind::Habit,
-        about: "starts 16 clients that never pause: `flood` asks for all topics, `reconnect` opens \
-                a connection for each request, and `invent-groups` commits for new groups",
+        about: "starts 16 clients on all nodes: `flood` asks for all topics without a pause, \
+                `reconnect` opens a connection for each request, `invent-groups` commits for new \
+                groups, and `freeze` asks for all records of the first topic and reads none",
         keys: &[FOR],
     },
     Verb { name: "join", kind: Kind::Nothing, about: "adds a new node, which stays", keys: &[] },

@@ -167,7 +167,7 @@ impl Kind {
             Self::Codecs => "none, gzip, snappy, lz4, zstd, a list of these, or all",
             Self::Direction => "both, in or out",
             Self::RestoreCase => "latest, earlier-time, damaged-segment or old-cluster",
-            Self::Habit => "flood, reconnect or invent-groups",
+            Self::Habit => "flood, reconnect, invent-groups or freeze",
             Self::Damaged => "state, index, records, files or object",
             Self::Nothing => "no value",
             Self::Texts => "a text or a list of texts",

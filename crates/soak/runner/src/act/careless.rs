@@ -8,6 +8,7 @@ use std::{
 
 use futures::future::join_all;
 use tokio::time::sleep;
+use walrus_kafka_client::{Client, Topic};
 use walrus_playbook::spec::Habit;
 
 use super::underway::Act;
@@ -17,8 +18,8 @@ const CLIENTS: usize = 16;
 /// A node that is down rejects at once, and the runner must not spend its own time on that.
 const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(20);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// With fewer responses, the clients were no load.
-const PROOF_RESPONSES: u64 = 100;
+/// A frozen client starts again after this time, as after a failed liveness probe.
+const FROZEN_FOR: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]
 struct Counts {
@@ -31,13 +32,20 @@ pub(super) async fn run(act: &Act<'_>, habit: Habit) -> Result<(), Error> {
     let Some(topic) = topics.iter().find(|topic| !topic.is_internal) else {
         return Err(Error::failed("cannot start careless clients", "the cluster has no topic"));
     };
+    let nodes = act.run.cluster.kafka.nodes().await?;
     let counts = Counts::default();
-    let clients = join_all((0..CLIENTS).map(|_| misbehave(act, habit, &topic.name, &counts)));
+    let mut clients = Vec::new();
+    for address in nodes.into_values().collect::<Vec<_>>().iter().cycle().take(CLIENTS) {
+        let client = act.run.cluster.kafka.apart_at(address.clone());
+        clients.push(misbehave(act, client, habit, topic, &counts));
+    }
+    let clients = join_all(clients);
+    let proof = requests_as_proof(habit);
     let effect = async {
-        while counts.served.load(Relaxed) < PROOF_RESPONSES {
+        while counts.served.load(Relaxed) < proof {
             sleep(LOOK_EVERY).await;
         }
-        format!("{CLIENTS} clients have had their first {PROOF_RESPONSES} responses")
+        format!("the nodes have got the first {proof} requests of {CLIENTS} clients")
     };
     tokio::select! {
         _ = clients => {}
@@ -50,9 +58,16 @@ pub(super) async fn run(act: &Act<'_>, habit: Habit) -> Result<(), Error> {
     Ok(())
 }
 
+/// With fewer requests, the clients were no load.
+const fn requests_as_proof(habit: Habit) -> u64 {
+    match habit {
+        Habit::Flood | Habit::Reconnect | Habit::InventGroups => 100,
+        Habit::Freeze => CLIENTS as u64,
+    }
+}
+
 /// Runs until it is dropped.
-async fn misbehave(act: &Act<'_>, habit: Habit, topic: &str, counts: &Counts) {
-    let client = act.run.cluster.kafka.apart();
+async fn misbehave(act: &Act<'_>, client: Client, habit: Habit, topic: &Topic, counts: &Counts) {
     let offsets = BTreeMap::from([(0, 0)]);
     loop {
         let number = counts.sent.fetch_add(1, Relaxed);
@@ -61,7 +76,18 @@ async fn misbehave(act: &Act<'_>, habit: Habit, topic: &str, counts: &Counts) {
             Habit::Reconnect => client.apart().nodes().await.is_ok(),
             Habit::InventGroups => {
                 let group = format!("walrus-careless-{}-{number}", act.id);
-                client.commit_offsets(&group, topic, &offsets).await.is_ok()
+                client.commit_offsets(&group, &topic.name, &offsets).await.is_ok()
+            }
+            Habit::Freeze => {
+                let frozen = client.apart();
+                let index = number % topic.partitions.len().max(1) as u64;
+                let index = i32::try_from(index).unwrap_or(0);
+                if frozen.fetch_and_freeze(&topic.name, index).await.is_ok() {
+                    counts.served.fetch_add(1, Relaxed);
+                    sleep(FROZEN_FOR).await;
+                    continue;
+                }
+                false
             }
         };
         if is_served {
