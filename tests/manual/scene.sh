@@ -5,11 +5,10 @@
 # The nodes of this page, by id: the process, and the flags of the last start.
 declare -A process_of flags_of
 
-# Several pages share a small machine. So nodes have the smallest write-ahead log, and a lease
-# that outlasts a wait for a processor. A page may write other settings to this file.
+# Several pages share a small machine, so nodes have the smallest write-ahead log. A page may write
+# other settings to this file.
 default_settings() {
-    printf '%s\n' 'storage: { wal-ring-bytes: 64MiB, hot-tail-bytes: 32MiB }' \
-        'failover: { lease-ms: 5000 }' >scene.yaml
+    echo 'storage: { wal-ring-bytes: 64MiB, hot-tail-bytes: 32MiB }' >scene.yaml
 }
 
 # start_node N [FLAG...]: starts a node without waiting. Without flags it gets those of its last start.

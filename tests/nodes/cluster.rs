@@ -405,7 +405,6 @@ fn a_node_that_waits_for_others_says_for_whom_and_stops_when_it_is_asked() -> Re
     Ok(())
 }
 
-/// These nodes have the real lease.
 mod timing {
     use super::*;
 
@@ -413,7 +412,7 @@ mod timing {
     #[ignore = "takes seconds: .ci/run runs it"]
     fn a_frozen_node_is_replaced_and_finds_itself_fenced_when_it_goes_on() -> Result<()> {
         let folder = folder()?;
-        let mut cluster = Cluster::start(folder.path(), NODES, &small_segments().real_lease())?;
+        let mut cluster = Cluster::start(folder.path(), NODES, &small_segments())?;
         let load = load(&cluster, "frozen")?;
         load.goes_on("at first")?;
         for victim in [Victim::Leader, Victim::Controller] {

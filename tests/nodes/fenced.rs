@@ -54,7 +54,6 @@ fn describe_cluster_lists_a_fenced_node_only_on_request() -> Result<()> {
     Ok(())
 }
 
-/// These nodes have the real lease.
 mod timing {
     use super::*;
 
@@ -63,7 +62,7 @@ mod timing {
     #[ignore = "takes seconds: .ci/run runs it"]
     fn a_fenced_node_closes_its_metadata_log_although_a_request_is_in_progress() -> Result<()> {
         let folder = folder()?;
-        let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
+        let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
         let controller = cluster.controller()?;
         let victim =
             cluster.ids().into_iter().find(|id| *id != controller).context("three nodes")?;

@@ -231,14 +231,13 @@ fn is_told_by_a_quorum_only(cluster: &Cluster) -> Result<bool> {
     Ok(true)
 }
 
-/// These nodes have the real lease.
 mod timing {
     use super::*;
 
     #[test]
     fn offsets_that_must_be_stable_are_told_by_a_quorum_only() -> Result<()> {
         let folder = tempfile::tempdir()?;
-        let cluster = Cluster::start(folder.path(), 3, &settings().real_lease())?;
+        let cluster = Cluster::start(folder.path(), 3, &settings())?;
         walrus_load::topic::create(
             &cluster.client(),
             &walrus_load::topic::Topics::one(TOPIC, 1),

@@ -40,7 +40,7 @@ fn released() -> Result<Option<(PathBuf, NodeSettings)>> {
         left_out::not_reached("WALRUSD_0_4 does not name walrusd 0.4.0")?;
         return Ok(None);
     };
-    let settings = NodeSettings::with(KEEPS).real_lease().env("WALRUS_MAX_SEGMENT_BYTES", 1 << 20);
+    let settings = NodeSettings::with(KEEPS).env("WALRUS_MAX_SEGMENT_BYTES", 1 << 20);
     Ok(Some((walrusd.clone(), settings.walrusd(Some(walrusd)))))
 }
 

@@ -192,7 +192,7 @@ fn among_older_nodes_an_empty_node_waits_and_names_the_command() -> Result<()> {
     let Some(old) = released::walrusd(folder.path())? else {
         return left_out::cannot_run("the released walrusd does not run on this machine");
     };
-    let settings = NodeSettings::default().real_lease().walrusd(Some(old));
+    let settings = NodeSettings::default().walrusd(Some(old));
     let mut cluster = Cluster::start(folder.path(), 3, &settings)?;
     cluster.node_mut(3).becomes(None);
     lose_disks(&mut cluster, &[3])?;

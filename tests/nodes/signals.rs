@@ -103,7 +103,6 @@ fn a_node_whose_metadata_log_fails_after_its_hand_over_ends_with_1() -> Result<(
     Ok(())
 }
 
-/// These nodes have the real lease.
 mod timing {
     use super::*;
 
@@ -112,7 +111,7 @@ mod timing {
     #[ignore = "takes seconds: .ci/run runs it"]
     fn a_node_without_a_quorum_stops_before_docker_kills_it() -> Result<()> {
         let folder = folder()?;
-        let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
+        let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
         let clients: Vec<_> =
             cluster.ids().iter().map(|id| cluster.node(*id).client_address()).collect();
         ensure!(TextClient::connect(clients[0])?.ask(b"REGISTER kept")? == b"OK");
@@ -139,7 +138,7 @@ mod timing {
     #[ignore = "has faults: .ci/run runs it"]
     fn a_node_stops_cleanly_while_another_does_not_respond() -> Result<()> {
         let folder = folder()?;
-        let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
+        let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
         cluster.wait_until_all_vote()?;
         cluster.node(3).freeze()?;
         let Response { status, body, .. } = cluster.node(1).admin().get("/v1/gc")?;

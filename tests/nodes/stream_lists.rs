@@ -55,7 +55,6 @@ fn groups_and_clients_are_told_by_a_stream_that_asks_for_them() -> Result<()> {
     Ok(())
 }
 
-/// These nodes have the real lease.
 mod timing {
     use super::*;
 
@@ -63,7 +62,7 @@ mod timing {
     #[ignore = "takes seconds: .ci/run runs it"]
     fn a_node_that_does_not_tell_its_groups_puts_nothing_else_off() -> Result<()> {
         let folder = folder()?;
-        let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
+        let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
         cluster.wait_until_all_vote()?;
         let silent = if cluster.controller()? == 3 { 2 } else { 3 };
         let mut stream = Stream::open(

@@ -68,7 +68,9 @@ fn error_codes(cluster: &Cluster, leader: i32, index: i32) -> Result<[i16; 4]> {
 #[ignore = "has faults: .ci/run runs it"]
 fn a_leader_that_nobody_confirms_names_no_end_although_its_lease_lasts() -> Result<()> {
     let folder = folder()?;
-    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+    // The lease has to outlast the questions, or its end would explain their errors.
+    let cluster =
+        Cluster::start(folder.path(), 3, &NodeSettings::with("failover: {lease-ms: 5s}"))?;
     topic::create(&cluster.client(), &Topics::one(TOPIC, PARTITIONS), 3, &[])?;
     whole(&cluster, TOPIC, 3)?;
     let (leader, index) = eventually("a leader that answers, and is not the controller", || {

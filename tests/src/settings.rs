@@ -1,8 +1,7 @@
 //! The settings of a test's node.
 //!
-//! Several tests share a small machine, so a node differs from a shipped one in two ways unless its
-//! test says otherwise. Its write-ahead log is the smallest one, because a node writes zeros to all of
-//! it. And its lease is long, because a node that waits a second for a processor would be fenced.
+//! Several tests share a small machine, so a node has the smallest write-ahead log unless its test says
+//! otherwise. A node writes zeros to all of that log.
 
 use std::path::PathBuf;
 
@@ -11,10 +10,6 @@ use serde_yaml::{Mapping, Value};
 
 const SMALL_LOG: &str = "storage: { wal-ring-bytes: 64MiB, hot-tail-bytes: 32MiB }";
 
-/// A killed or stopped node is noticed by its closed port, so this lease delays no such failover. The
-/// election timeout stays as it is shipped, because it delays every failover of the controller.
-const LONG_LEASE: &str = "failover: { lease-ms: 5000 }";
-
 /// What a node is started with.
 #[derive(Debug, Clone, Default)]
 pub struct NodeSettings {
@@ -22,7 +17,6 @@ pub struct NodeSettings {
     flags: Vec<String>,
     /// Parts of the settings file. A later part replaces single settings of earlier ones.
     yaml: Vec<String>,
-    has_real_lease: bool,
     wrapper: Vec<PathBuf>,
     walrusd: Option<PathBuf>,
 }
@@ -31,15 +25,6 @@ impl NodeSettings {
     /// The settings of tests, and these sections of the settings file.
     pub fn with(yaml: &str) -> Self {
         Self::default().yaml(yaml)
-    }
-
-    /// With the lease of a shipped node, which is fenced after a second of silence. A test needs that
-    /// if it pauses a node or cuts a link until the node is fenced, or checks that nobody is. With
-    /// several nodes, such a test belongs in a module `timing`.
-    #[must_use]
-    pub fn real_lease(mut self) -> Self {
-        self.has_real_lease = true;
-        self
     }
 
     /// With these sections of the settings file.
@@ -90,9 +75,6 @@ impl NodeSettings {
     /// When a part is not YAML with sections.
     pub fn file(&self) -> Result<String> {
         let mut parts = vec![SMALL_LOG];
-        if !self.has_real_lease {
-            parts.push(LONG_LEASE);
-        }
         parts.extend(self.yaml.iter().map(String::as_str));
         let mut file = Mapping::new();
         for part in parts {

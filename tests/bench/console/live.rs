@@ -243,8 +243,7 @@ fn main() -> Result<()> {
     let partitions = next(100)?;
     let folder = folder()?;
     let addresses = Addresses::free(3)?;
-    let mut cluster =
-        Cluster::start_at(folder.path(), addresses, &NodeSettings::default().real_lease())?;
+    let mut cluster = Cluster::start_at(folder.path(), addresses, &NodeSettings::default())?;
     let wide = Topics::one("wide", usize::try_from(partitions)?);
     topic::create(&cluster.client(), &wide, 3, &[])?;
     whole(&cluster, "wide", 3)?;

@@ -21,7 +21,6 @@ storage: { wal-ring-bytes: 64MiB, hot-tail-bytes: 16MiB }
 segments: { check-ms: 500 }
 groups: { offsets-partitions: 1, initial-delay-ms: 0 }
 transactions: { partitions: 1 }
-failover: { lease-ms: 8000, election-timeout-ms: 1000 }
 """
 #: Has the transactions and the group, and one open segment through the whole history.
 ORDERS = "orders"

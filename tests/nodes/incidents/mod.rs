@@ -235,13 +235,12 @@ fn all_outlets_name_the_same_cause_for_a_change_and_a_clock() -> Result<()> {
     run(CHANGES, NodeSettings::default())
 }
 
-/// These nodes have the real lease.
 mod timing {
     use super::*;
 
     #[test]
     #[ignore = "takes minutes: .ci/run runs it"]
     fn all_outlets_name_the_same_cause_for_nodes() -> Result<()> {
-        run(NODES, NodeSettings::default().real_lease())
+        run(NODES, NodeSettings::default())
     }
 }

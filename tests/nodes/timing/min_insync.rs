@@ -85,7 +85,7 @@ fn values(client: &mut RawClient, index: i32) -> Result<Vec<String>> {
 fn a_batch_that_is_stored_on_too_few_copies_is_told_apart_from_one_that_is_not_stored() -> Result<()>
 {
     let folder = tempfile::tempdir()?;
-    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
+    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
     let topics = Topics::one(TOPIC, PARTITIONS);
     let strict = [("min.insync.replicas".to_owned(), "3".to_owned())];
     topic::create(&cluster.client(), &topics, 3, &strict)?;

@@ -1,4 +1,4 @@
-//! Tests that depend on time: their nodes have the real lease, or they must act within a short time.
+//! Tests that depend on time: they wait for a lease to end, or they must act within a short time.
 //!
 //! On a busy machine they can fail without a fault of the product, so few of them run at once. The
 //! filter `timing::` selects them. It also selects the modules `timing` inside other files, here and

@@ -42,7 +42,6 @@ impl World {
         let lab = Lab::raise(&["node1", "node2", "node3"])?;
         // Segments are rolled often: what happens falls into rolls, too.
         let settings = NodeSettings::default()
-            .real_lease()
             .env("WALRUS_MAX_SEGMENT_BYTES", 128 << 10)
             .env("WALRUS_MONITOR_CHECK_MS", 50);
         let cluster = Cluster::across(&lab, folder.path(), &settings)?;

@@ -103,7 +103,7 @@ fn a_disk_is_held_against_the_others_before_its_node_is_fenced() -> Result<()> {
         return left_out::cannot_run("strace is not on this machine");
     }
     let folder = folder()?;
-    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default().real_lease())?;
+    let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
     let load = Load::start(&cluster, TOPIC, 3)?;
     load.goes_on("at first")?;
 

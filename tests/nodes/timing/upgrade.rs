@@ -31,8 +31,7 @@ impl World {
             left_out::cannot_run("the released walrusd does not run on this machine")?;
             return Ok(None);
         };
-        // The released version has no setting for the lease.
-        let settings = NodeSettings::default().real_lease().walrusd(Some(released.clone()));
+        let settings = NodeSettings::default().walrusd(Some(released.clone()));
         // Rolls, retention and snapshots happen in each mixture of versions.
         let settings =
             settings.env("WALRUS_MAX_SEGMENT_BYTES", 256 << 10).env("WALRUS_MONITOR_CHECK_MS", 50);
@@ -129,7 +128,7 @@ fn released_nodes_are_refused(world: &mut World, folder: &Path) -> Result<()> {
     node.restart()?;
 
     let join = NodeSettings::default().flag("--join", world.cluster.node(1).peer_address());
-    let settings = join.real_lease().walrusd(Some(world.released.clone()));
+    let settings = join.walrusd(Some(world.released.clone()));
     let addresses = Addresses::free(1)?.remove(0);
     let mut late = Node::new(4, &folder.join("n4"), addresses, settings);
     late.spawn()?;

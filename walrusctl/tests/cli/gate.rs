@@ -178,7 +178,7 @@ fn only_a_node_without_the_gate_is_called_too_old() -> Result<()> {
     let Some(program) = released::walrusd(folder.path())? else {
         return left_out::cannot_run("the released walrusd does not run on this machine");
     };
-    let settings = NodeSettings::default().real_lease().walrusd(Some(program));
+    let settings = NodeSettings::default().walrusd(Some(program));
     let old = Node::start(&folder.path().join("data"), settings)?;
     expect(&old, "node unlock 1 --yes", 3, "the node is too old for this command")
 }
