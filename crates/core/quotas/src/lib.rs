@@ -6,6 +6,7 @@
 
 #![warn(clippy::wildcard_enum_match_arm)]
 
+pub mod cpu;
 pub mod memory;
 mod meters;
 mod table;

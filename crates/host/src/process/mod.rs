@@ -9,7 +9,7 @@ mod signals;
 mod surroundings;
 
 pub use facts::{ProcessFacts, raise_open_files};
-pub use pressure::{CpuPeriods, anonymous_bytes, cpu_periods};
+pub use pressure::{CpuPeriods, CpuQuota, anonymous_bytes, cpu_quota, cpu_time};
 pub use signals::{Hangup, Signal, hangup};
 pub use surroundings::{
     add_niceness, boot_id, control_groups, cores, exit, host_name, id, is_terminal,

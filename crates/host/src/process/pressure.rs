@@ -1,6 +1,13 @@
 //! How close this process is to the limits of its control group.
 
-use std::{fs, path::Path};
+use std::{
+    fs,
+    num::NonZeroU32,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use rustix::time::{ClockId, clock_gettime};
 
 use super::control_groups;
 use crate::machine::simulated;
@@ -16,24 +23,56 @@ pub struct CpuPeriods {
     pub throttled: u64,
 }
 
-/// `None` if the process has no CPU quota.
-pub fn cpu_periods() -> Option<CpuPeriods> {
+/// The CPU quota of a process.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct CpuQuota {
+    pub cores: f64,
+    pub periods: CpuPeriods,
+}
+
+/// The smallest quota of the control groups of this process; `None` if none of them has one.
+pub fn cpu_quota() -> Option<CpuQuota> {
     let mut found = Vec::new();
     for line in control_groups()?.lines() {
         let mut fields = line.splitn(3, ':').skip(1);
         let (Some(kinds), Some(own)) = (fields.next(), fields.next()) else { continue };
         let root = match kinds {
-            "" => Path::new(GROUPS).to_path_buf(),
+            "" => PathBuf::from(GROUPS),
             _ if kinds.split(',').any(|kind| kind == "cpu") => Path::new(GROUPS).join("cpu"),
             _ => continue,
         };
         // A parent may have the quota. In a container only the root of the path exists.
         for group in Path::new(own.trim_start_matches('/')).ancestors() {
-            let text = fs::read_to_string(root.join(group).join("cpu.stat"));
-            found.extend(text.ok().as_deref().and_then(periods_in));
+            found.extend(quota_of(&root.join(group)));
         }
     }
-    found.into_iter().find(|periods| periods.all > 0)
+    found.into_iter().min_by(|one, other| one.cores.total_cmp(&other.cores))
+}
+
+fn quota_of(group: &Path) -> Option<CpuQuota> {
+    let read = |file: &str| fs::read_to_string(group.join(file)).ok();
+    // Version 2 has both numbers in one file.
+    let limit = match read("cpu.max") {
+        Some(both) => both,
+        None => read("cpu.cfs_quota_us")? + &read("cpu.cfs_period_us")?,
+    };
+    Some(CpuQuota { cores: cores_in(&limit)?, periods: periods_in(&read("cpu.stat")?)? })
+}
+
+/// Without a quota, the first number is `max` or -1.
+fn cores_in(limit: &str) -> Option<f64> {
+    let mut numbers = limit.split_whitespace().map(str::parse::<NonZeroU32>);
+    let quota_us = numbers.next()?.ok()?;
+    let period_us = numbers.next()?.ok()?;
+    Some(f64::from(quota_us.get()) / f64::from(period_us.get()))
+}
+
+/// The CPU time that all threads of this process have used. Computing takes none in a simulation.
+pub fn cpu_time() -> Duration {
+    if simulated().is_some() {
+        return Duration::ZERO;
+    }
+    clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default()
 }
 
 fn periods_in(stat: &str) -> Option<CpuPeriods> {
@@ -66,6 +105,14 @@ mod tests {
         assert_eq!(periods_in("nr_periods 40\nnr_throttled 7\nthrottled_time 9\n"), periods);
         assert_eq!(periods_in("usage_usec 5\nnr_periods 40\nnr_throttled 7\n"), periods);
         assert_eq!(periods_in("usage_usec 5\n"), None);
+    }
+
+    #[test]
+    fn both_versions_of_control_groups_have_a_quota_or_none() {
+        assert_eq!(cores_in("25000 100000\n"), Some(0.25));
+        assert_eq!(cores_in("200000\n100000\n"), Some(2.0));
+        assert_eq!(cores_in("max 100000\n"), None);
+        assert_eq!(cores_in("-1\n100000\n"), None);
     }
 
     #[test]

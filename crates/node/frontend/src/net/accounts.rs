@@ -1,7 +1,7 @@
 //! The CPU time of each client, and the turns that costly clients take while the node is late.
 //!
-//! Turns change only the order of the work. The node does as much as before, but other clients and
-//! the node's own tasks no longer wait behind every connection of a costly client.
+//! With turns, other clients and the node's own tasks no longer wait behind every connection of a
+//! costly client. Under a CPU quota, `turns.rs` also puts rests between the turns.
 
 use std::{
     collections::BTreeMap,
@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use walrus_admin_api::overload::{COSTLIEST_MAX, ClientCost};
 
-use super::clients::Connection;
+use super::{clients::Connection, turns::Turns};
 
 /// Further clients share one account for each address.
 const ACCOUNTS_MAX: usize = 20_000;
@@ -41,20 +41,19 @@ pub(crate) struct Account {
     takes_turns: AtomicBool,
     /// Limits how many of its connections wait for a turn of the node, so that clients alternate.
     own_turns: Semaphore,
-    node_turns: Arc<Semaphore>,
+    node_turns: Arc<Turns>,
 }
 
 #[derive(Debug)]
 pub(crate) struct Accounts {
     all: Mutex<BTreeMap<(IpAddr, String), Arc<Account>>>,
     threads: usize,
-    /// One for each thread.
-    turns: Arc<Semaphore>,
+    pub(crate) turns: Arc<Turns>,
 }
 
 impl Accounts {
     pub(crate) fn new(threads: usize) -> Self {
-        Self { all: Mutex::default(), threads, turns: Arc::new(Semaphore::new(threads)) }
+        Self { all: Mutex::default(), threads, turns: Arc::new(Turns::new(threads)) }
     }
 
     /// The account of a client. A new one gets the number of its first connection.
@@ -79,11 +78,18 @@ impl Accounts {
 
     /// Counts the use of the time `since` the last call, and decides who takes turns from now on.
     /// Returns the costliest clients.
-    pub(crate) fn settle(&self, since: Duration, is_late: bool) -> Vec<ClientCost> {
+    pub(crate) fn settle(
+        &self,
+        since: Duration,
+        is_late: bool,
+        quota_cores: Option<f64>,
+    ) -> Vec<ClientCost> {
         let since_ms = u64::try_from(since.as_millis()).unwrap_or(u64::MAX).max(1);
         let mut costly = Vec::new();
+        let mut active = 0_usize;
         self.all.lock().retain(|(address, client_id), account| {
             let per_second_us = account.busy_us.swap(0, Relaxed) * 1_000 / since_ms;
+            active += usize::from(per_second_us > 0);
             let before_us = account.average_us.load(Relaxed);
             let average_us = (before_us * (AVERAGE_PART - 1) + per_second_us) / AVERAGE_PART;
             account.average_us.store(average_us, Relaxed);
@@ -96,6 +102,9 @@ impl Accounts {
             // A client that connects again for each request keeps its account.
             percent > 0 || per_second_us > 1_000 || Arc::strong_count(account) > 1
         });
+        // A lone client may use the whole quota.
+        let needs_rests = is_late && active > 1;
+        self.turns.keep_below(if needs_rests { quota_cores } else { None });
         costly.sort_by_key(|client| std::cmp::Reverse(client.percent));
         costly.truncate(COSTLIEST_MAX);
         costly
@@ -118,9 +127,7 @@ pub(crate) async fn in_turns<F: Future>(
             Ok(output) => return output,
             Err(account) => account,
         };
-        let turn = (account.own_turns.acquire().await, account.node_turns.acquire().await);
-        // The runtime looks at its sockets and timers before it continues here.
-        tokio::task::yield_now().await;
+        let turn = (account.own_turns.acquire().await, account.node_turns.take().await);
         let mut turn = Some(turn);
         let step = poll_fn(|context| {
             // A second call means that the work was woken, so it needs the next turn.
@@ -137,8 +144,11 @@ impl Account {
     fn timed<T>(&self, work: impl FnOnce() -> T) -> T {
         let began = Instant::now();
         let done = work();
-        let spent_us = u64::try_from(began.elapsed().as_micros()).unwrap_or(0);
-        self.busy_us.fetch_add(spent_us, Relaxed);
+        let spent = began.elapsed();
+        self.busy_us.fetch_add(u64::try_from(spent.as_micros()).unwrap_or(0), Relaxed);
+        if self.takes_turns.load(Relaxed) {
+            self.node_turns.count(spent);
+        }
         done
     }
 }
@@ -162,7 +172,7 @@ mod tests {
         for is_late in [false, true, false] {
             accounts.of(HERE, "costly", 3).busy_us.store(900_000, Relaxed);
             quiet.busy_us.store(1_000, Relaxed);
-            let named = accounts.settle(SECOND, is_late);
+            let named = accounts.settle(SECOND, is_late, None);
             assert_eq!(named.iter().map(|cost| &*cost.client_id).collect::<Vec<_>>(), ["costly"]);
             assert_eq!(costly.takes_turns.load(Relaxed), is_late);
             assert!(!quiet.takes_turns.load(Relaxed));
@@ -174,7 +184,7 @@ mod tests {
         let accounts = Accounts::new(1);
         drop(accounts.of(HERE, "gone", 1));
         let _connected = accounts.of(HERE, "idle", 2);
-        accounts.settle(SECOND, false);
+        accounts.settle(SECOND, false, None);
         assert_eq!(accounts.all.lock().len(), 1);
     }
 
@@ -190,7 +200,7 @@ mod tests {
             std::future::pending::<()>().await;
         });
         let mut running = pin!(in_turns(&connection, work));
-        let other_turn = accounts.turns.try_acquire().unwrap();
+        let other_turn = accounts.turns.take().await;
         for _ in 0..3 {
             assert!((&mut running).now_or_never().is_none());
         }
@@ -199,6 +209,8 @@ mod tests {
         for _ in 0..2 {
             assert!((&mut running).now_or_never().is_none());
         }
-        assert_eq!((steps.load(Relaxed), accounts.turns.available_permits()), (1, 1));
+        assert_eq!(steps.load(Relaxed), 1);
+        let free_turn = tokio::time::timeout(60 * SECOND, accounts.turns.take()).await;
+        assert!(free_turn.is_ok());
     }
 }

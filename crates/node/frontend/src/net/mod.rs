@@ -17,3 +17,4 @@ pub mod listener;
 pub mod local_endpoint;
 pub(crate) mod replies;
 pub mod tally;
+mod turns;

@@ -8,6 +8,7 @@ use walrus_admin_api::overload::{COSTLIEST_MAX, NodeLoad};
 use walrus_broker::pool::{Holder, Pool};
 use walrus_host::process::{self, CpuPeriods};
 use walrus_quotas::memory::{Budget, State};
+use walrus_types::planted;
 
 use super::memory;
 use crate::{Frontend, net::clients::Connection, rejections::reasons};
@@ -33,6 +34,8 @@ struct Interval {
     /// How late the timer has fired on average.
     delay: Duration,
     cpu_periods: Option<CpuPeriods>,
+    /// Whether costly clients had to rest, so that the node stayed below its CPU quota.
+    has_rested: bool,
 }
 
 struct Watch {
@@ -77,7 +80,7 @@ pub(crate) async fn run(frontend: Arc<Frontend>) {
 
 impl Watch {
     fn close_stalled(&mut self, pool: &Pool, holder: fn(&Connection) -> &Arc<Holder>) {
-        if !pool.take_was_empty() {
+        if !pool.take_was_empty() || planted::is("stalled-clients-kept") {
             return;
         }
         for connection in self.frontend.clients.page(None, usize::MAX).0 {
@@ -113,13 +116,19 @@ impl Watch {
         if self.intervals.len() == INTERVALS_SHOWN {
             self.intervals.pop_front();
         }
-        self.intervals.push_back(Interval { delay, cpu_periods: process::cpu_periods() });
-        if delay >= LATE {
+        let quota = process::cpu_quota();
+        let cpu_periods = quota.map(|quota| quota.periods);
+        let Frontend { broker, overload, .. } = &*self.frontend;
+        // Rests keep the node punctual, but they show that it would be late without them.
+        let has_rested = overload.accounts.turns.take_has_rested();
+        if delay >= LATE || has_rested || self.was_throttled(cpu_periods) {
             self.late_at = Some(Instant::now());
         }
-        let is_late = self.late_at.is_some_and(|at| at.elapsed() < TURNS_LAST);
-        let Frontend { broker, overload, .. } = &*self.frontend;
-        let costliest = overload.accounts.settle(self.began.elapsed(), is_late);
+        self.intervals.push_back(Interval { delay, cpu_periods, has_rested });
+        let is_late =
+            self.late_at.is_some_and(|at| at.elapsed() < TURNS_LAST) && !planted::is("no-turns");
+        let quota_cores = quota.map(|quota| quota.cores);
+        let costliest = overload.accounts.settle(self.began.elapsed(), is_late, quota_cores);
         self.began = Instant::now();
 
         let budget = *overload.budget.lock();
@@ -141,6 +150,12 @@ impl Watch {
         };
     }
 
+    /// The timer alone can miss this, if it fires just when each period of the quota begins.
+    fn was_throttled(&self, now: Option<CpuPeriods>) -> bool {
+        let before = self.intervals.back().and_then(|interval| interval.cpu_periods);
+        now.zip(before).is_some_and(|(now, before)| now.throttled > before.throttled)
+    }
+
     /// The median of a whole window, so that one pause of the process or its start is no overload.
     fn typical_delay(&self) -> Duration {
         let mut delays: Vec<Duration> = self.intervals.iter().map(|one| one.delay).collect();
@@ -157,7 +172,11 @@ impl Watch {
         let last = self.intervals.back()?.cpu_periods?;
         let all = last.all.saturating_sub(first.all);
         let throttled = last.throttled.saturating_sub(first.throttled);
-        (100 * throttled).checked_div(all)
+        let by_kernel = (100 * throttled).checked_div(all)?;
+        // The quota is used up too while only the rests of clients keep the kernel from acting.
+        let rested = self.intervals.iter().filter(|interval| interval.has_rested).count();
+        let by_rests = u64::try_from(100 * rested / INTERVALS_SHOWN).unwrap_or(0);
+        Some(by_kernel.max(by_rests))
     }
 }
 

@@ -1,0 +1,73 @@
+//! The turns of costly clients: one for each thread at a time, with rests under a CPU quota.
+
+use std::{
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    time::{Duration, Instant},
+};
+
+use parking_lot::Mutex;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use walrus_host::process;
+use walrus_quotas::cpu::{Pace, Reading};
+
+#[derive(Debug)]
+pub(crate) struct Turns {
+    places: Semaphore,
+    began: Instant,
+    /// `None` while turns follow each other without rests.
+    pace: Mutex<Option<Pace>>,
+    has_rested: AtomicBool,
+}
+
+impl Turns {
+    pub(super) fn new(threads: usize) -> Self {
+        Self {
+            places: Semaphore::new(threads),
+            began: Instant::now(),
+            pace: Mutex::default(),
+            has_rested: AtomicBool::new(false),
+        }
+    }
+
+    /// Sets the CPU quota that the rests should keep the process below.
+    pub(super) fn keep_below(&self, quota_cores: Option<f64>) {
+        *self.pace.lock() = quota_cores.map(|cores| Pace::new(cores, self.read_clocks()));
+    }
+
+    /// Waits for a turn, which lasts until the result is dropped.
+    pub(super) async fn take(&self) -> SemaphorePermit<'_> {
+        let place = self.places.acquire().await.expect("nobody closes the semaphore");
+        let rest = self.rest();
+        if rest.is_zero() {
+            // The runtime looks at its sockets and timers before it continues here.
+            tokio::task::yield_now().await;
+        } else {
+            self.has_rested.store(true, Relaxed);
+            tokio::time::sleep(rest).await;
+        }
+        place
+    }
+
+    /// Counts what a client has computed in its turn.
+    pub(super) fn count(&self, computed: Duration) {
+        if let Some(pace) = self.pace.lock().as_mut() {
+            pace.count_turn(computed);
+        }
+    }
+
+    /// Whether a client has had to rest since the last call.
+    pub(crate) fn take_has_rested(&self) -> bool {
+        self.has_rested.swap(false, Relaxed)
+    }
+
+    fn rest(&self) -> Duration {
+        match self.pace.lock().as_mut() {
+            Some(pace) => pace.rest(self.read_clocks()),
+            None => Duration::ZERO,
+        }
+    }
+
+    fn read_clocks(&self) -> Reading {
+        Reading { time: self.began.elapsed(), used: process::cpu_time() }
+    }
+}
