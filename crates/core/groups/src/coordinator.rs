@@ -31,7 +31,7 @@ use crate::{
     member::bytes_of,
     offsets::{CommittedOffset, GroupsInTransactions, IsGone},
     records::Record,
-    requests::{At, Commit, Heartbeat, Identity, Join, Leaver, Matching, Sync},
+    requests::{At, Commit, Heartbeat, Identity, Join, Leaver, Matching, NewOffset, Sync},
     topics::Topics,
 };
 
@@ -85,7 +85,7 @@ impl Coordinator {
         self.topics = topics;
     }
 
-    /// While this is set, new groups are rejected.
+    /// While this is set, new groups are rejected, and so are new offsets that no member commits.
     pub const fn set_short_of_memory(&mut self, is_short: bool) {
         self.is_short_of_memory = is_short;
     }
@@ -344,7 +344,13 @@ impl Coordinator {
         if commit.group.len() > GROUP_NAME_BYTES_MAX {
             return Err(GroupError::InvalidName);
         }
-        if self.groups.contains_key(&commit.group) {
+        if let Some(group) = self.groups.get(&commit.group) {
+            let is_new = |new: &NewOffset| group.offsets.get(&new.topic, new.partition).is_none();
+            // An application that runs must be able to commit for each partition that it is given.
+            let is_outsider = commit.member.is_empty();
+            if self.is_short_of_memory && is_outsider && commit.offsets.iter().any(is_new) {
+                return Err(GroupError::NoMemory);
+            }
             return Ok(());
         }
         if commit.generation >= 0 {

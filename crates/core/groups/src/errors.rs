@@ -36,7 +36,9 @@ pub enum GroupError {
     GroupFull,
     #[error("the coordinator already has {max} groups, the maximum", max = crate::GROUPS_MAX)]
     TooManyGroups,
-    #[error("the node has no memory for a further group: delete unused groups, or give it more")]
+    #[error(
+        "the node has no memory for more groups or offsets: delete unused groups, or give it more"
+    )]
     NoMemory,
     /// The member's metadata is too large, or that of the whole group with it.
     #[error("the metadata of the member or of the whole group is too large")]

@@ -30,6 +30,8 @@ pub const PRODUCER_BYTES: u64 = 200;
 pub const TRANSACTIONAL_ID_BYTES: u64 = 500;
 /// A partition in a fetch session.
 pub const SESSION_PARTITION_BYTES: u64 = 200;
+/// One value of the metrics that a client has pushed.
+pub const CLIENT_METRIC_BYTES: u64 = 200;
 
 /// What clients can create without a bound of their own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,6 +54,8 @@ pub struct Budget {
     /// The most that records, requests and responses may take.
     pub buffers: u64,
     pub partitions: u64,
+    /// Schemas, indexes of the bucket and the metrics of clients, which have limits of their own.
+    pub caches: u64,
     /// In the order of [`State::ALL`].
     pub states: [u64; State::ALL.len()],
     /// What the process really has, if the system says so.
@@ -63,19 +67,24 @@ impl Budget {
     #[must_use]
     pub fn room(&self) -> u64 {
         let program = PROGRAM_BYTES + self.total / PROGRAM_PART;
-        let left = self.total.saturating_sub(program + self.buffers + self.partitions);
+        let left =
+            self.total.saturating_sub(program + self.buffers + self.partitions + self.caches);
         left.max(self.total / LEAST_PART)
     }
 
-    /// Whether the node rejects more of this kind. A kind that takes little is never rejected, so a
-    /// flood of groups keeps no client from connecting.
+    /// Whether the node rejects more of this kind. A kind that takes little is accepted although the
+    /// room is used up, so a flood of groups keeps no client from connecting or producing.
     #[must_use]
     pub fn rejects(&self, state: State) -> bool {
         let room = self.room();
-        let is_used_up = self.states.iter().sum::<u64>() >= room;
+        let is_large = self.states[state as usize] > room / LEAST_PART;
         let is_near_limit =
             self.measured.is_some_and(|bytes| bytes >= self.total / 100 * MEASURED_PERCENT_MAX);
-        (is_used_up || is_near_limit) && self.states[state as usize] > room / LEAST_PART
+        if is_near_limit {
+            // A long name or text makes state many times larger than its cost. Connections have none.
+            return is_large || state != State::Connections;
+        }
+        is_large && self.states.iter().sum::<u64>() >= room
     }
 }
 
@@ -110,13 +119,17 @@ mod tests {
 
     #[test]
     fn memory_that_the_counts_miss_ends_the_room_early() {
-        let counted = small([1, 20, 0, 0]);
+        let counted = small([1, 2, 0, 0]);
         assert_eq!(rejected(Budget { measured: Some(200 * MIB), ..counted }), []);
-        assert_eq!(rejected(Budget { measured: Some(220 * MIB), ..counted }), [State::Groups]);
+        assert_eq!(
+            rejected(Budget { measured: Some(220 * MIB), ..counted }),
+            [State::Groups, State::Producers, State::Sessions]
+        );
     }
 
     #[test]
-    fn partitions_leave_clients_a_part_of_the_budget() {
+    fn partitions_and_caches_leave_clients_a_part_of_the_budget() {
+        assert_eq!(Budget { caches: 10 * MIB, ..small([0; 4]) }.room(), 70 * MIB);
         assert_eq!(Budget { partitions: 30 * MIB, ..small([0; 4]) }.room(), 50 * MIB);
         assert_eq!(Budget { partitions: 300 * MIB, ..small([0; 4]) }.room(), 32 * MIB);
     }

@@ -12,7 +12,7 @@ pub const COSTLIEST_MAX: usize = 5;
 pub struct NodeLoad {
     /// How long work typically waits for a thread of the node.
     pub delay_ms: u64,
-    /// The share of its periods in which the CPU quota was used up; missing without a quota.
+    /// The share of the time in which the CPU quota was used up; missing without a quota.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub throttled_percent: Option<u64>,
     /// The node whose answers have taken longest.
@@ -42,6 +42,7 @@ pub enum MemoryKind {
     Requests,
     Responses,
     Partitions,
+    Caches,
     Connections,
     Groups,
     Producers,
@@ -58,6 +59,7 @@ impl MemoryKind {
             Self::Requests => "requests",
             Self::Responses => "responses",
             Self::Partitions => "partitions",
+            Self::Caches => "caches",
             Self::Connections => "connections",
             Self::Groups => "groups",
             Self::Producers => "producers",

@@ -16,6 +16,8 @@ const GROUPS: &str = "/sys/fs/cgroup";
 const SHARE: (u64, u64) = (5, 8);
 /// The share is divided as by default: 1 part for the hot tail, 4 for requests, 2 for responses.
 const PARTS: u64 = 7;
+/// One cache, and the keys of compaction, may each take this part of the memory.
+const CACHE_PART: u64 = 16;
 /// Control groups of version 1 write "no limit" as a number at least this large.
 const NO_LIMIT: u64 = 1 << 62;
 
@@ -62,6 +64,12 @@ fn limit_in(file: &Path) -> Option<u64> {
 }
 
 impl Config {
+    /// The size of a cache that takes `bytes_max` on a large machine.
+    #[must_use]
+    pub fn cache_bytes(&self, bytes_max: u64) -> u64 {
+        self.memory_budget.map_or(bytes_max, |budget| bytes_max.min(budget / CACHE_PART))
+    }
+
     /// Lowers settings that are not configured if the defaults exceed their share of `limit`.
     pub(super) fn fit(&mut self, limit: Option<u64>) {
         self.memory_limit = limit;
@@ -83,6 +91,10 @@ impl Config {
             let answers = usize::try_from((2 * part).max(8 * MIB)).unwrap_or(usize::MAX);
             self.memory.answers_bytes_max = answers.min(ANSWERS_BYTES_MAX);
         }
+        let compaction_mib = (limit / CACHE_PART / MIB).max(1);
+        if compaction_mib < self.compaction.memory_mib.into() {
+            self.lower("compaction.memory-mib", compaction_mib, limit);
+        }
         let taken = self.memory_bytes_max();
         if taken > limit {
             self.warnings.push(format!(
@@ -95,11 +107,11 @@ impl Config {
         }
     }
 
-    fn lower(&mut self, key: &'static str, bytes: u64, limit: u64) {
+    fn lower(&mut self, key: &'static str, value: u64, limit: u64) {
         if *self.source(key) == Source::Default {
             let source = Source::MemoryLimit(limit);
-            let put = self.put(|setting| setting.key == key, source, &bytes.to_string());
-            debug_assert!(matches!(put, Some(Ok(()))), "{key} accepts {bytes}");
+            let put = self.put(|setting| setting.key == key, source, &value.to_string());
+            debug_assert!(matches!(put, Some(Ok(()))), "{key} accepts {value}");
         }
     }
 }
@@ -137,6 +149,15 @@ mod tests {
             let config = fitted(limit, file);
             let found = (config.memory_bytes_max() / MIB, config.warnings.len());
             assert_eq!(found, (taken, warnings), "{limit} MiB {file}: {:?}", config.memory);
+        }
+    }
+
+    #[test]
+    fn caches_and_compaction_take_a_sixteenth_of_a_small_limit() {
+        for (limit, cache_mib, compaction_mib) in [(256, 16, 16), (8192, 128, 64)] {
+            let config = fitted(limit, "");
+            assert_eq!(config.cache_bytes(128 * MIB), cache_mib * MIB);
+            assert_eq!(config.compaction.memory_mib, compaction_mib);
         }
     }
 

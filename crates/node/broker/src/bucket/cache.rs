@@ -72,6 +72,10 @@ impl<K: Copy + Eq + Hash, V: Clone + Send + Sync + 'static> Cache<K, V> {
         Self { slots: Mutex::new(slots), bytes_max }
     }
 
+    pub(super) fn bytes(&self) -> u64 {
+        self.slots.lock().bytes
+    }
+
     /// Begins to load a value of about `bytes`, unless that has begun.
     pub(super) fn want(&self, key: K, bytes: u64, load: impl FnOnce() -> Load<V>) -> Wanted<V> {
         let mut slots = self.slots.lock();

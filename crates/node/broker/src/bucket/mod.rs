@@ -93,7 +93,7 @@ impl ClusterBucket {
             access: access(config),
             counts: Arc::default(),
             opened: Mutex::default(),
-            reader: Reader::new(cache, config.bucket.cache_bytes),
+            reader: Reader::new(cache, config),
             manifests: Cache::new(manifests::CACHED_MAX * cache::BYTES_MIN),
             tails: Tails::default(),
             unreadable: Mutex::default(),

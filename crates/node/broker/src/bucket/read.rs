@@ -20,6 +20,7 @@ use walrus_backup::{
     object::{self, Footer, INDEX_INTERVAL_BYTES, Index, Located},
 };
 use walrus_bucket::{Bucket, Part};
+use walrus_config::Config;
 use walrus_host::{fs, random, spawn_blocking};
 use walrus_storage::segment::{CHUNK_BYTES_MAX, Chunk};
 use walrus_types::{Offset, TimestampMs, TopicId, planted};
@@ -85,7 +86,7 @@ pub struct Reader {
 
 impl Reader {
     /// Deletes the files of an earlier process.
-    pub(super) fn new(folder: PathBuf, cache_bytes: u64) -> Self {
+    pub(super) fn new(folder: PathBuf, config: &Config) -> Self {
         if let Err(why) = fs::remove_dir_all(&folder)
             && why.kind() != io::ErrorKind::NotFound
         {
@@ -93,14 +94,19 @@ impl Reader {
         }
         Self {
             folder,
-            indexes: Cache::new(INDEXES_BYTES_MAX),
-            on_disk: Cache::new(cache_bytes),
-            in_memory: Cache::new(IN_MEMORY_BYTES_MAX),
+            indexes: Cache::new(config.cache_bytes(INDEXES_BYTES_MAX)),
+            on_disk: Cache::new(config.bucket.cache_bytes),
+            in_memory: Cache::new(config.cache_bytes(IN_MEMORY_BYTES_MAX)),
             is_disk_full: false.into(),
             downloads: Arc::new(Semaphore::new(DOWNLOADS_MAX)),
             hits: 0.into(),
             misses: 0.into(),
         }
+    }
+
+    /// What its caches take of the memory.
+    pub fn memory_bytes(&self) -> u64 {
+        self.indexes.bytes() + self.in_memory.bytes()
     }
 
     pub(super) fn hits_and_misses(&self) -> (u64, u64) {

@@ -11,19 +11,24 @@ use std::{collections::BTreeMap, sync::Arc};
 use parking_lot::Mutex;
 use uuid::Uuid;
 use walrus_admin_api::usage::PushedMetrics;
+use walrus_config::Config;
 use walrus_metadata::Metadata;
+use walrus_quotas::memory::CLIENT_METRIC_BYTES;
 use walrus_types::{NodeId, UptimeMs};
 
 use self::subscriptions::{Configs, Subscriptions};
 
-/// Client instances whose metrics a node keeps. Further ones are ignored until others expire.
-const INSTANCES_MAX: usize = 500;
+/// Client instances whose metrics a large node keeps. Further ones are ignored until others expire.
+const INSTANCES_MAX: u64 = 500;
+/// The most memory that the metrics of one instance take.
+const INSTANCE_BYTES: u64 = otlp::METRICS_MAX as u64 * CLIENT_METRIC_BYTES;
 /// A push expires after this number of intervals without a newer one.
 const INTERVALS_KEPT: u64 = 3;
 const KEPT_MS_MIN: u64 = 30_000;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct ClientMetrics {
+    instances_max: usize,
     /// The subscriptions with the configs from which they were parsed.
     parsed: Mutex<(Configs, Arc<Subscriptions>)>,
     pushes: Mutex<BTreeMap<Uuid, Push>>,
@@ -47,6 +52,17 @@ impl Push {
 }
 
 impl ClientMetrics {
+    pub(crate) fn new(config: &Config) -> Self {
+        let instances = config.cache_bytes(INSTANCES_MAX * INSTANCE_BYTES) / INSTANCE_BYTES;
+        let instances_max = usize::try_from(instances).unwrap_or(usize::MAX);
+        Self { instances_max, parsed: Mutex::default(), pushes: Mutex::default() }
+    }
+
+    /// The number of values of all instances.
+    pub(crate) fn value_count(&self) -> usize {
+        self.pushes.lock().values().map(|push| push.values.len()).sum()
+    }
+
     pub(crate) fn subscriptions(&self, metadata: &Metadata) -> Arc<Subscriptions> {
         let configs = subscriptions::all(metadata);
         let mut parsed = self.parsed.lock();
@@ -68,7 +84,7 @@ impl ClientMetrics {
         pushes.retain(|id, kept| {
             !kept.has_expired(push.at) && (kept.connection != push.connection || *id == instance)
         });
-        if pushes.len() < INSTANCES_MAX || pushes.contains_key(&instance) {
+        if pushes.len() < self.instances_max || pushes.contains_key(&instance) {
             pushes.insert(instance, push);
         }
     }

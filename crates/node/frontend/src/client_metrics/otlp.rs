@@ -8,7 +8,7 @@ use prost::{
 };
 
 /// The metrics that are kept of one push, and the longest name.
-const METRICS_MAX: usize = 256;
+pub(super) const METRICS_MAX: usize = 256;
 const NAME_BYTES_MAX: usize = 128;
 
 // These are the fields of `opentelemetry.proto.metrics.v1` that Walrus reads. Lists are read one

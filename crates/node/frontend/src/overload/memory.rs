@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use walrus_admin_api::overload::{MemoryKind, MemoryUse};
+use walrus_broker::pool::RESERVE_PART;
 use walrus_host::process;
 use walrus_quotas::memory::{self, Budget, State};
-use walrus_types::TimestampMs;
+use walrus_types::{TimestampMs, planted};
 
 use crate::Frontend;
 
@@ -61,10 +62,15 @@ pub(super) fn budget(frontend: &Frontend, (producers, partitions): (u64, u64)) -
         State::Producers => producers + cost(ids, memory::TRANSACTIONAL_ID_BYTES),
         State::Sessions => cost(frontend.sessions.partitions(), memory::SESSION_PARTITION_BYTES),
     };
+    let reserves = frontend.overload.pools().map(|pool| pool.bytes_max() / RESERVE_PART);
+    let caches = cost(frontend.validator.cached_bytes(), 1)
+        + cost(frontend.client_metrics.value_count(), memory::CLIENT_METRIC_BYTES)
+        + frontend.broker.bucket.reader.memory_bytes();
     Budget {
         total: config.memory_budget.unwrap_or(u64::MAX),
-        buffers: config.memory_bytes_max(),
+        buffers: config.memory_bytes_max() + cost(reserves.iter().sum(), 1),
         partitions,
+        caches,
         states: State::ALL.map(bytes_of),
         measured: process::anonymous_bytes(),
     }
@@ -72,6 +78,9 @@ pub(super) fn budget(frontend: &Frontend, (producers, partitions): (u64, u64)) -
 
 /// Connections and producers ask for themselves.
 pub(super) fn enforce(frontend: &Frontend, budget: &Budget) {
+    if planted::is("memory-budget-ignored") {
+        return;
+    }
     for shard in frontend.groups.loaded() {
         shard.set_short_of_memory(budget.rejects(State::Groups));
     }
@@ -86,6 +95,7 @@ pub(super) fn uses(frontend: &Frontend, budget: &Budget) -> Vec<MemoryUse> {
         unlimited(MemoryKind::Requests, overload.request_bytes()),
         unlimited(MemoryKind::Responses, cost(overload.responses.used_bytes(), 1)),
         unlimited(MemoryKind::Partitions, budget.partitions),
+        unlimited(MemoryKind::Caches, budget.caches),
     ];
     for (state, bytes) in State::ALL.into_iter().zip(budget.states) {
         let kind = match state {

@@ -6,16 +6,16 @@ use parking_lot::Mutex;
 use walrus_metadata::schemas::{SchemaId, Schemas};
 use walrus_schema::Parsed;
 
-/// The limit for the memory of the cached schemas. Those that were used longest ago make room.
-const MEMORY_BYTES_MAX: usize = 128 << 20;
+/// The limit for the memory of the cached schemas on a large machine.
+pub(super) const MEMORY_BYTES_MAX: u64 = 128 << 20;
 /// An entry counts as at least this size, which also limits the number of entries.
 const ENTRY_BYTES_MIN: usize = 32 << 10;
 
 /// A schema, or why it cannot be used. A failure is cached too, or each record would repeat it.
 type Entry = Result<Arc<Parsed>, String>;
 
-/// The parsed schemas that all topics share.
-#[derive(Debug, Default)]
+/// The parsed schemas that all topics share. Those that were used longest ago make room.
+#[derive(Debug)]
 pub(super) struct Cache {
     contents: Mutex<Contents>,
     /// A thread holds this while it parses, because a large schema takes much memory for that.
@@ -27,6 +27,7 @@ struct Contents {
     slots: BTreeMap<SchemaId, Slot>,
     /// The sum of the sizes of the slots.
     bytes: usize,
+    bytes_max: usize,
     /// Counts the uses of all slots.
     uses: u64,
 }
@@ -39,6 +40,16 @@ struct Slot {
 }
 
 impl Cache {
+    pub(super) fn new(bytes_max: u64) -> Self {
+        let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
+        let contents = Contents { bytes_max, ..Contents::default() };
+        Self { contents: Mutex::new(contents), parsing: Mutex::default() }
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.contents.lock().bytes
+    }
+
     /// Returns a schema, and parses it if it is not cached, which blocks. An error continues a
     /// sentence that begins with "the key" or "the value".
     pub(super) fn get(&self, schemas: &Schemas, id: &SchemaId) -> Entry {
@@ -78,7 +89,7 @@ impl Contents {
     fn insert(&mut self, id: SchemaId, entry: Entry, bytes: usize) -> Vec<Slot> {
         let bytes = bytes.max(ENTRY_BYTES_MIN);
         let mut evicted = Vec::new();
-        while self.bytes + bytes > MEMORY_BYTES_MAX
+        while self.bytes + bytes > self.bytes_max
             && let Some(slot) = self.remove_oldest()
         {
             evicted.push(slot);
@@ -108,14 +119,15 @@ mod tests {
         let cached = |contents: &Contents| -> Vec<i32> {
             contents.slots.keys().map(|id| id.number).collect()
         };
-        let mut contents = Contents::default();
+        let bytes_max = 1 << 20;
+        let mut contents = Contents { bytes_max, ..Contents::default() };
         for number in 1..=2 {
-            contents.insert(id(number), Err(String::new()), MEMORY_BYTES_MAX / 2);
+            contents.insert(id(number), Err(String::new()), bytes_max / 2);
         }
         assert!(contents.get(&id(1)).is_some());
         contents.insert(id(3), Err(String::new()), 0);
         assert_eq!(cached(&contents), [1, 3]);
-        contents.insert(id(4), Err(String::new()), MEMORY_BYTES_MAX + 1);
+        contents.insert(id(4), Err(String::new()), bytes_max + 1);
         assert_eq!(cached(&contents), [4]);
         contents.insert(id(5), Err(String::new()), 0);
         assert_eq!((cached(&contents), contents.bytes), (vec![5], ENTRY_BYTES_MIN));

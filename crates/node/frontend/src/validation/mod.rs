@@ -14,6 +14,7 @@ use std::sync::{
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 use walrus_broker::TopicView;
+use walrus_config::Config;
 use walrus_config::topic::validation::Depth;
 use walrus_host::{PerProcess, spawn_blocking};
 use walrus_metadata::{Metadata, schemas::Schemas};
@@ -31,7 +32,7 @@ use crate::{Frontend, Refusal, log_limit::LogLimit, net::tally::Tally};
 static COSTLY_WALKS: PerProcess<Semaphore> = PerProcess::new(|| Semaphore::new(4));
 
 /// What the validation of all topics shares on a node.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Validator {
     cache: Arc<Cache>,
     invalid_records: AtomicU64,
@@ -48,6 +49,16 @@ pub(crate) enum Rejected {
 }
 
 impl Validator {
+    pub(crate) fn new(config: &Config) -> Self {
+        let cache = Arc::new(Cache::new(config.cache_bytes(cache::MEMORY_BYTES_MAX)));
+        Self { cache, invalid_records: AtomicU64::new(0), log_limit: LogLimit::default() }
+    }
+
+    /// The memory of the parsed schemas.
+    pub(crate) fn cached_bytes(&self) -> usize {
+        self.cache.bytes()
+    }
+
     /// The number of records that have failed the validation since the node started.
     pub fn invalid(&self) -> u64 {
         self.invalid_records.load(Ordering::Relaxed)

@@ -45,6 +45,12 @@ fn a_node_that_is_short_of_memory_serves_its_groups_and_makes_no_new_one() {
 }
 
 #[test]
+fn a_node_that_is_short_of_memory_takes_new_offsets_only_from_members() {
+    rule(&[("commit - t/0=5", "-: ok"), ("memory short", ""), ("commit - t/1=5", "-: NoMemory")]);
+    one(&[("memory short", ""), ("commit a x/1=5", "a: ok")]);
+}
+
+#[test]
 fn a_refused_commit_keeps_the_old_offset() {
     for (outcome, response) in [("refuse", "a: NotAvailable"), ("too-large", "a: CommitTooLarge")] {
         one(&[
