@@ -2,12 +2,13 @@
 //! and what needs a browser.
 
 use std::{
-    io::{BufRead as _, BufReader, Read as _, Write as _},
-    net::TcpStream,
+    io::{BufRead as _, BufReader, ErrorKind, Read as _, Write as _},
+    net::{SocketAddr, TcpStream},
     process::{Child, Stdio},
 };
 
 use anyhow::{Context as _, Result, ensure};
+use socket2::{Domain, Socket, Type};
 use walrus_testing::{
     http::{AdminPort, Response},
     process,
@@ -65,6 +66,27 @@ impl Drop for Web {
 fn attribute<'a>(page: &'a str, before: &str) -> Result<&'a str> {
     let (_, rest) = page.split_once(before).with_context(|| format!("no {before} in {page}"))?;
     Ok(rest.split_once('"').context("an end")?.0)
+}
+
+#[test]
+fn idle_connections_of_one_address_leave_places_for_others() -> Result<()> {
+    let web = Web::start(&["--demo"])?;
+    let mut idle = Vec::new();
+    // The console has 512 places.
+    for _ in 0..520 {
+        let socket = Socket::new(Domain::IPV4, Type::STREAM, None)?;
+        socket.bind(&SocketAddr::from(([127, 0, 0, 2], 0)).into())?;
+        socket.connect(&web.port.0.into())?;
+        idle.push(TcpStream::from(socket));
+    }
+    // Without the reserve, the last one would wait for a place, and end after the first one.
+    let last = idle.last_mut().context("a connection")?;
+    assert_eq!(last.read(&mut [0])?, 0);
+    assert_eq!(web.get("/")?.status, 200);
+    idle[0].set_nonblocking(true)?;
+    let is_open = idle[0].peek(&mut [0]).is_err_and(|why| why.kind() == ErrorKind::WouldBlock);
+    ensure!(is_open, "the page has waited until the idle connections were closed");
+    Ok(())
 }
 
 #[test]

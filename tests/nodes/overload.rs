@@ -9,11 +9,12 @@ use walrus_tests::{
     Node, NodeSettings,
     batches::{request, store},
     folder,
+    offsets::{VERSION, commit_request, committed},
     raw::RawClient,
 };
 use walrus_wire::kafka_protocol::{
     messages::{
-        ApiVersionsRequest, FetchRequest, TopicName,
+        ApiVersionsRequest, FetchRequest, FindCoordinatorRequest, TopicName,
         fetch_request::{FetchPartition, FetchTopic},
     },
     protocol::StrBytes,
@@ -108,5 +109,41 @@ fn requests_that_never_end_are_closed_and_named_when_others_need_their_memory() 
     eventually("a finding beside a producer", || {
         write(&node, 1)?;
         check_that_health_names_a_stalled_client(&node)
+    })
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn groups_that_do_not_fit_the_memory_stay_unloaded_with_a_finding_and_are_not_lost() -> Result<()> {
+    let folder = folder()?;
+    let mut node = node_with_topic(&folder, "groups: {offsets-partitions: 1}")?;
+    let mut client = RawClient::connect(node.client_address())?;
+    eventually("a commit", || {
+        client.ask(2, &FindCoordinatorRequest::default().with_key("readers".into()))?;
+        let response = client.ask(VERSION, &commit_request("readers", TOPIC, 7, -1))?;
+        ensure!(response.topics[0].partitions[0].error_code == 0, "{response:?}");
+        Ok(())
+    })?;
+    let stored = |node: &Node| {
+        committed(&mut RawClient::connect(node.client_address())?, "readers", TOPIC, false)
+    };
+
+    node.terminate()?;
+    // The program alone takes more than this.
+    node.configure(NodeSettings::with("memory: {limit-bytes: 1MiB}"));
+    node.restart()?;
+    eventually("a finding that names the memory", || {
+        assert_ne!(stored(&node)?.0, 0, "the node has responded without its groups");
+        let health = node.ctl(&["cluster", "health"])?.out;
+        ensure!(health.contains("next: raise the memory limit"), "{health}");
+        Ok(())
+    })?;
+
+    node.terminate()?;
+    node.configure(NodeSettings::default());
+    node.restart()?;
+    eventually("the offset", || {
+        ensure!(stored(&node)? == (0, 7));
+        Ok(())
     })
 }

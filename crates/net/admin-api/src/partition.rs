@@ -149,4 +149,7 @@ pub struct FailingPartition {
     pub partition: PartitionIndex,
     /// What fails and why, as the rest of a sentence about the partition.
     pub problem: String,
+    /// Whether the cause is that the node has too little memory.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_memory: bool,
 }

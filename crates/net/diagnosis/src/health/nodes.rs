@@ -257,9 +257,13 @@ fn damaged(id: NodeId, all: &[DamagedSegment], kind: DamageKind) -> Option<Findi
 
 /// Requests that clients repeat in vain.
 fn failing(id: NodeId, all: &[FailingPartition]) -> Option<Finding> {
-    let FailingPartition { topic, partition, problem } = all.first()?;
+    let FailingPartition { topic, partition, problem, lacks_memory } = all.first()?;
     let more = and_more(all);
     let what = format!("clients of {id} cannot continue: {topic}/{partition}{more} {problem}");
+    if *lacks_memory {
+        let next = "raise the memory limit of the node, and restart it; nothing is deleted";
+        return Some(critical(FindingCode::PartitionFailing, id, what).next(next));
+    }
     let next = format!(
         "start the replicas that are down, or check the disk or the bucket that the message \
          names; to let another node serve the partition: walrusctl node drain {}; if a segment \

@@ -35,6 +35,8 @@ pub enum Attempt {
     SearchByTime,
     /// Any request for the groups or transactions of a partition of an internal topic.
     Coordinate,
+    /// The same, if that state does not fit the memory of the node.
+    FitMemory,
     /// Any request of the share group whose name has this hash.
     Queue(u64),
     /// Any write to a partition in which a cut divides transactions.
@@ -59,7 +61,7 @@ impl fmt::Display for Attempt {
             }
             Self::Commit => f.write_str("commit records"),
             Self::SearchByTime => f.write_str("be searched by timestamp"),
-            Self::Coordinate => f.write_str("be loaded by its coordinator"),
+            Self::Coordinate | Self::FitMemory => f.write_str("be loaded by its coordinator"),
         }
     }
 }
@@ -179,6 +181,7 @@ impl Broker {
                 topic: metadata.topic(id.topic)?.name.to_string(),
                 partition: id.partition,
                 problem: format!("cannot {attempt}: {why}"),
+                lacks_memory: attempt == Attempt::FitMemory,
             })
         };
         let lasting = self.failures.lasting(self.clock.uptime());

@@ -50,7 +50,7 @@ pub enum LoadError {
     NoProgress(Offset),
     #[error("records of the log were given up while it was read")]
     Cut,
-    #[error("its state does not fit the memory of the node: give the node more")]
+    #[error("its state does not fit the memory of the node")]
     NoMemory,
 }
 

@@ -28,6 +28,8 @@ use walrus_broker::{
 
 /// How long a request waits until the coordinator is loaded.
 pub(crate) const LOAD_PATIENCE: Duration = Duration::from_secs(1);
+/// The pause after a load that did not fit, because each attempt reads the log and fills the memory.
+const NO_MEMORY_PAUSE: Duration = Duration::from_secs(5);
 /// Most partitions that wait to be loaded at once.
 const LOADS_MAX: usize = 4_096;
 
@@ -237,6 +239,7 @@ impl<S: Coordinates> Shards<S> {
         match S::load(broker, &partition).await {
             Ok(shard) => {
                 broker.note_success(partition.id(), Attempt::Coordinate);
+                broker.note_success(partition.id(), Attempt::FitMemory);
                 tell.send_replace(Loaded::Ready(Arc::clone(&shard)));
                 run(shard).await;
                 debug!(topic = S::TOPIC, partition = index, "coordinator unloaded");
@@ -244,10 +247,15 @@ impl<S: Coordinates> Shards<S> {
             Err(why) => {
                 warn!(
                     topic = S::TOPIC, partition = index, %why,
-                    "a coordinator could not load its partition; the next request tries again"
+                    "a coordinator could not load its partition; a later request tries again"
                 );
-                broker.note_failure(partition.id(), Attempt::Coordinate, &why);
                 tell.send_replace(Loaded::Failed(why.to_string().into()));
+                if matches!(why, LoadError::NoMemory) {
+                    broker.note_failure(partition.id(), Attempt::FitMemory, &why);
+                    tokio::time::sleep(NO_MEMORY_PAUSE).await;
+                } else {
+                    broker.note_failure(partition.id(), Attempt::Coordinate, &why);
+                }
             }
         }
         // Another slot may have replaced this one already.
@@ -263,7 +271,8 @@ impl<S: Coordinates> Slot<S> {
         match &*self.loaded.borrow() {
             Loaded::NotYet => true,
             Loaded::Ready(shard) => !shard.has_resigned(),
-            Loaded::Failed(_) => false,
+            // The failure is the answer for as long as its task pauses.
+            Loaded::Failed(_) => self.loaded.has_changed().is_ok(),
         }
     }
 }
