@@ -20,16 +20,18 @@ use crate::{cursors::ReplicaId, replica::Position, roll::UptimeMs};
 /// The first pause after a refusal. It doubles with each refusal until the next acknowledgement.
 const PAUSE_MIN_MS: u64 = 1;
 const PAUSE_MAX_MS: u64 = 100;
-/// Timeout for a position request, after which it is repeated.
-const ASK_AGAIN_MS: u64 = 500;
+/// The time after which a position request is repeated. It doubles until there is a response, because
+/// each partition asks a follower that hangs.
+const ASK_AGAIN_MIN_MS: u64 = 500;
+const ASK_AGAIN_MAX_MS: u64 = 16_000;
 
 /// How the follower receives batches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Feed {
     /// It is not connected.
     Away,
-    /// It was asked for its position at this time.
-    Asked(UptimeMs),
+    /// It was asked for its position at this time, and is asked again after the wait.
+    Asked { at: UptimeMs, wait_ms: u64 },
     /// It receives each batch when it is appended, from the leader's buffer.
     Tail,
     /// It lacks batches, which are read from the store, one read at a time.
@@ -204,14 +206,14 @@ impl Peer {
             }
         }
         match self.feed {
-            Feed::Asked(_) if current => {
+            Feed::Asked { .. } if current => {
                 self.feed = Feed::Behind { reading: false };
                 self.next = position.end;
             }
             // Progress resets the pause.
             Feed::Tail | Feed::Behind { .. } if current => self.pause_ms = 0,
             Feed::Away
-            | Feed::Asked(_)
+            | Feed::Asked { .. }
             | Feed::Tail
             | Feed::Behind { .. }
             | Feed::Paused(_)
@@ -246,12 +248,23 @@ impl Peer {
         out: &mut Vec<Effect>,
     ) {
         let asks = match self.feed {
-            Feed::Paused(until) => now >= until,
-            Feed::Asked(at) => now.since(at) >= ASK_AGAIN_MS,
-            Feed::Away | Feed::Tail | Feed::Behind { .. } | Feed::Gone => false,
+            Feed::Paused(until) if now >= until => {
+                self.restart(Feed::Asked { at: now, wait_ms: ASK_AGAIN_MIN_MS });
+                true
+            }
+            // The stream stays the same, so that a late response to the earlier request counts too.
+            Feed::Asked { at, wait_ms } if now.since(at) >= wait_ms => {
+                self.feed = Feed::Asked { at: now, wait_ms: (2 * wait_ms).min(ASK_AGAIN_MAX_MS) };
+                true
+            }
+            Feed::Paused(_)
+            | Feed::Asked { .. }
+            | Feed::Away
+            | Feed::Tail
+            | Feed::Behind { .. }
+            | Feed::Gone => false,
         };
         if asks {
-            self.restart(Feed::Asked(now));
             out.push(Effect::Ask { to: self.replica, stream: self.stream });
             self.sent(high_watermark, now);
         }
@@ -309,7 +322,7 @@ impl Peer {
     ) -> Option<UptimeMs> {
         match self.feed {
             Feed::Paused(until) => Some(until),
-            Feed::Asked(at) => Some(UptimeMs(at.0.saturating_add(ASK_AGAIN_MS))),
+            Feed::Asked { at, wait_ms } => Some(UptimeMs(at.0.saturating_add(wait_ms))),
             Feed::Away | Feed::Tail | Feed::Behind { .. } | Feed::Gone => {
                 self.high_watermark_due(high_watermark, limits)
             }

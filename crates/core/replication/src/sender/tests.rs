@@ -235,7 +235,7 @@ fn a_replica_that_was_fed_before_is_asked_for_its_end_when_it_is_back() {
 }
 
 #[test]
-fn a_question_without_an_answer_is_asked_again() {
+fn a_question_without_an_answer_is_asked_again_and_a_late_answer_counts() {
     check(
         2,
         0,
@@ -246,10 +246,12 @@ fn a_question_without_an_answer_is_asked_again() {
             ("up 2", "ask n2.4"),
             ("due", "500"),
             ("at 499", ""),
-            ("at 500", "ask n2.5"),
-            ("ack 2.4 1", ""), // it still counts what is durable
-            ("ack 2.5 1", ""),
-            ("append 2 10", "send n2.5"),
+            ("at 500", "ask n2.4"),
+            ("due", "1500"),
+            ("ack 2.4 1", ""),
+            ("append 2 10", "send n2.4"),
+            ("ack 2.4 1", ""), // the answer to the second question
+            ("append 3 10", "send n2.4"),
         ],
     );
 }
