@@ -26,6 +26,8 @@ use super::{clients::Connection, turns::Turns};
 const ACCOUNTS_MAX: usize = 20_000;
 /// A client that takes this share of a thread is costly.
 const COSTLY_PERCENT: u64 = 2;
+/// The records of one turn. Reading and sending them takes about a millisecond.
+const TURN_BYTES_MAX: usize = 1 << 20;
 /// Each second counts for this part of a client's average.
 const AVERAGE_PART: u64 = 3;
 
@@ -102,9 +104,8 @@ impl Accounts {
             // A client that connects again for each request keeps its account.
             percent > 0 || per_second_us > 1_000 || Arc::strong_count(account) > 1
         });
-        // A lone client may use the whole quota.
-        let needs_rests = is_late && active > 1;
-        self.turns.keep_below(if needs_rests { quota_cores } else { None });
+        // A lone client may use everything.
+        self.turns.set_contested(is_late && active > 1, quota_cores);
         costly.sort_by_key(|client| std::cmp::Reverse(client.percent));
         costly.truncate(COSTLIEST_MAX);
         costly
@@ -141,6 +142,12 @@ pub(crate) async fn in_turns<F: Future>(
 }
 
 impl Account {
+    /// The most records that one response may have, because other clients wait while it is made.
+    pub(crate) fn fetch_bytes_max(&self) -> usize {
+        let is_limited = self.takes_turns.load(Relaxed) && self.node_turns.is_contested();
+        if is_limited { TURN_BYTES_MAX } else { usize::MAX }
+    }
+
     fn timed<T>(&self, work: impl FnOnce() -> T) -> T {
         let began = Instant::now();
         let done = work();
@@ -176,6 +183,19 @@ mod tests {
             assert_eq!(named.iter().map(|cost| &*cost.client_id).collect::<Vec<_>>(), ["costly"]);
             assert_eq!(costly.takes_turns.load(Relaxed), is_late);
             assert!(!quiet.takes_turns.load(Relaxed));
+        }
+    }
+
+    #[test]
+    fn a_costly_client_gets_small_responses_only_while_another_one_is_active() {
+        let accounts = Accounts::new(1);
+        let costly = accounts.of(HERE, "costly", 1);
+        let quiet = accounts.of(HERE, "quiet", 2);
+        for (quiet_us, expected) in [(0, usize::MAX), (1_000, TURN_BYTES_MAX)] {
+            costly.busy_us.store(900_000, Relaxed);
+            quiet.busy_us.store(quiet_us, Relaxed);
+            accounts.settle(SECOND, true, None);
+            assert_eq!((costly.fetch_bytes_max(), quiet.fetch_bytes_max()), (expected, usize::MAX));
         }
     }
 

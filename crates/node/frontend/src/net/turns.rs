@@ -14,6 +14,7 @@ use walrus_quotas::cpu::{Pace, Reading};
 pub(crate) struct Turns {
     places: Semaphore,
     began: Instant,
+    is_contested: AtomicBool,
     /// `None` while turns follow each other without rests.
     pace: Mutex<Option<Pace>>,
     has_rested: AtomicBool,
@@ -24,14 +25,23 @@ impl Turns {
         Self {
             places: Semaphore::new(threads),
             began: Instant::now(),
+            is_contested: AtomicBool::new(false),
             pace: Mutex::default(),
             has_rested: AtomicBool::new(false),
         }
     }
 
-    /// Sets the CPU quota that the rests should keep the process below.
-    pub(super) fn keep_below(&self, quota_cores: Option<f64>) {
-        *self.pace.lock() = quota_cores.map(|cores| Pace::new(cores, self.read_clocks()));
+    /// Sets whether several clients compete. Then rests keep the process below its CPU quota.
+    pub(super) fn set_contested(&self, is_contested: bool, quota_cores: Option<f64>) {
+        self.is_contested.store(is_contested, Relaxed);
+        *self.pace.lock() = match quota_cores {
+            Some(cores) if is_contested => Some(Pace::new(cores, self.read_clocks())),
+            Some(_) | None => None,
+        };
+    }
+
+    pub(super) fn is_contested(&self) -> bool {
+        self.is_contested.load(Relaxed)
     }
 
     /// Waits for a turn, which lasts until the result is dropped.

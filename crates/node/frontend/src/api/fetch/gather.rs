@@ -139,6 +139,8 @@ impl Gathering {
         let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or(0));
         let bytes_max = usize::try_from(request.max_bytes).unwrap_or(0).min(ANSWER_BYTES_MAX);
         let bytes_max = bytes_max.min(head.throttle.fetch_bytes_max());
+        let of_turn = connection.account().map_or(usize::MAX, |account| account.fetch_bytes_max());
+        let bytes_max = bytes_max.min(of_turn);
         Self {
             unconfirmed_since: Some(frontend.broker.clock.uptime()),
             frontend,
