@@ -35,7 +35,8 @@ use crate::{
     topics::Topics,
 };
 
-/// Invariants: `offsets` is the total of all groups; `timers` has exactly the `timer` of each group.
+/// Invariants: `offsets` and `content_bytes` are the totals of all groups; `timers` has
+/// exactly the `timer` of each group.
 #[derive(Debug)]
 pub struct Coordinator {
     limits: GroupLimits,
@@ -47,6 +48,7 @@ pub struct Coordinator {
     timers: BTreeSet<(UptimeMs, String)>,
     in_flight: InFlight,
     offsets: usize,
+    content_bytes: usize,
     in_transactions: GroupsInTransactions,
     review: Option<Review>,
 }
@@ -71,6 +73,7 @@ impl Coordinator {
             timers,
             in_flight,
             offsets,
+            content_bytes: 0,
             in_transactions,
             review: None,
         };
@@ -94,6 +97,12 @@ impl Coordinator {
     #[must_use]
     pub const fn offset_count(&self) -> usize {
         self.offsets
+    }
+
+    /// The memory of the names, the members and the texts of offsets of all groups.
+    #[must_use]
+    pub const fn content_bytes(&self) -> usize {
+        self.content_bytes
     }
 
     /// Applies changed settings.
@@ -121,6 +130,9 @@ impl Coordinator {
         };
         let done = act(group, &mut context);
         self.offsets = self.offsets - before + group.positions();
+        let bytes = group.content_bytes();
+        self.content_bytes = self.content_bytes - group.counted_bytes + bytes;
+        group.counted_bytes = bytes;
         group.check_after_event();
         if group.is_vacant() {
             self.remove(id);
@@ -133,6 +145,7 @@ impl Coordinator {
     fn remove(&mut self, id: &str) {
         let Some(group) = self.groups.remove(id) else { return };
         self.offsets -= group.positions();
+        self.content_bytes -= group.counted_bytes;
         if let Some(timer) = group.timer {
             self.timers.remove(&(timer, group.id));
         }

@@ -24,6 +24,7 @@ mod join;
 mod rebalance;
 mod replace;
 mod shelf;
+mod size;
 mod sync;
 mod typed;
 
@@ -120,6 +121,8 @@ pub(crate) struct Group {
     in_flight: usize,
     /// When the coordinator calls [`Group::tick`] next. Only the coordinator uses it.
     pub(crate) timer: Option<UptimeMs>,
+    /// Its [`Group::content_bytes`] after the last event. Only the coordinator uses it.
+    pub(crate) counted_bytes: usize,
 }
 
 impl Group {
@@ -144,6 +147,7 @@ impl Group {
             persisted: None,
             in_flight: 0,
             timer: None,
+            counted_bytes: 0,
         }
     }
 

@@ -66,11 +66,13 @@ pub(crate) type GroupsInTransactions = BTreeMap<ProducerId, BTreeSet<String>>;
 /// The order of the log decides: a pending offset is dropped when a later one is committed.
 /// Records that only repeat the state, as those of a snapshot do, change nothing.
 ///
-/// Invariant: `count` is the number of committed offsets; no map has an empty entry.
+/// Invariant: `count` is the number of committed offsets, and `metadata_bytes` the length of their
+/// texts; no map has an empty entry.
 #[derive(Debug, Default)]
 pub(crate) struct Offsets {
     topics: BTreeMap<String, BTreeMap<i32, CommittedOffset>>,
     count: usize,
+    metadata_bytes: usize,
     /// The offsets of open transactions, oldest first.
     pending: BTreeMap<NamedPartition, Vec<(Producer, CommittedOffset)>>,
     /// When a client last committed a lower offset than the one before it. It is not stored.
@@ -80,6 +82,10 @@ pub(crate) struct Offsets {
 impl Offsets {
     pub(crate) fn len(&self) -> usize {
         self.count + self.pending.len()
+    }
+
+    pub(crate) const fn metadata_bytes(&self) -> usize {
+        self.metadata_bytes
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -155,9 +161,11 @@ impl Offsets {
         (topic, partition): NamedPartition,
         offset: CommittedOffset,
     ) -> Option<CommittedOffset> {
+        self.metadata_bytes += offset.metadata.len();
         let replaced = self.topics.entry(topic).or_default().insert(partition, offset);
-        if replaced.is_none() {
-            self.count += 1;
+        match &replaced {
+            Some(old) => self.metadata_bytes -= old.metadata.len(),
+            None => self.count += 1,
         }
         replaced
     }
@@ -167,7 +175,8 @@ impl Offsets {
             self.pending.remove(&(topic.to_owned(), partition));
         }
         let Some(partitions) = self.topics.get_mut(topic) else { return };
-        if partitions.remove(&partition).is_some() {
+        if let Some(old) = partitions.remove(&partition) {
+            self.metadata_bytes -= old.metadata.len();
             self.count -= 1;
         }
         if partitions.is_empty() {

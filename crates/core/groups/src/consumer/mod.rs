@@ -71,6 +71,15 @@ pub(crate) struct Consumers {
 }
 
 impl Consumers {
+    pub(crate) fn member_count(&self) -> usize {
+        self.members.len()
+    }
+
+    /// The partitions that members have.
+    pub(crate) fn partition_count(&self) -> usize {
+        self.owners.len()
+    }
+
     /// An empty group whose epochs follow `epoch`.
     pub(crate) const fn after(epoch: i32, empty_since: TimestampMs) -> Self {
         Self {

@@ -58,6 +58,11 @@ pub(crate) fn validate(request: &Heartbeat) -> Result<(), GroupError> {
 }
 
 impl ShareGroup {
+    /// The partitions of all members, each as often as it is assigned.
+    pub(crate) fn partition_count(&self) -> usize {
+        self.targets.values().map(BTreeSet::len).sum()
+    }
+
     /// ShareGroupHeartbeat. `room` is how many more queues the coordinator can store.
     pub(crate) fn heartbeat(
         &mut self,

@@ -325,6 +325,10 @@ impl Shard {
         self.core.lock().coordinator.as_ref().map_or(0, Coordinator::offset_count)
     }
 
+    pub(crate) fn content_bytes(&self) -> usize {
+        self.core.lock().coordinator.as_ref().map_or(0, Coordinator::content_bytes)
+    }
+
     pub(crate) fn set_short_of_memory(&self, is_short: bool) {
         if let Some(coordinator) = &mut self.core.lock().coordinator {
             coordinator.set_short_of_memory(is_short);

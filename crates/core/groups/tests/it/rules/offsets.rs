@@ -45,6 +45,18 @@ fn a_node_that_is_short_of_memory_serves_its_groups_and_makes_no_new_one() {
 }
 
 #[test]
+fn the_name_of_a_group_and_the_texts_of_its_offsets_count_as_its_memory() {
+    rule(&[
+        ("commit - t/0=5:words", "-: ok"),
+        ("bytes", "8"),
+        ("commit - t/0=6:w", "-: ok"),
+        ("bytes", "4"),
+        ("delete", "-: ok"),
+        ("bytes", "0"),
+    ]);
+}
+
+#[test]
 fn a_node_that_is_short_of_memory_takes_new_offsets_only_from_members() {
     rule(&[("commit - t/0=5", "-: ok"), ("memory short", ""), ("commit - t/1=5", "-: NoMemory")]);
     one(&[("memory short", ""), ("commit a x/1=5", "a: ok")]);

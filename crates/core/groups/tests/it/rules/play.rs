@@ -148,6 +148,7 @@ impl Play {
             "end" => self.end(words, &mut out),
             "wait" => self.wait(words[0].parse().expect("ms")),
             "memory" => self.coordinator.set_short_of_memory(words[0] == "short"),
+            "bytes" => self.responses.push(self.coordinator.content_bytes().to_string()),
             "expire" => self.coordinator.expire(self.at(), &mut out),
             "gone" => {
                 let is_gone = |topic: &str, leader_epoch: i32| {
