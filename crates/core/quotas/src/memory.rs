@@ -19,7 +19,7 @@ const LOADED_PERCENT_MAX: u64 = 90;
 /// The metadata of a partition of the cluster, which every node has.
 pub const PARTITION_BYTES: u64 = 1 << 10;
 /// An open segment that the node stores, once a client has used its partition.
-pub const REPLICA_BYTES: u64 = 3 << 10;
+pub const REPLICA_BYTES: u64 = 5 << 10;
 pub const CONNECTION_BYTES: u64 = 24 << 10;
 /// What TLS adds to a connection.
 pub const ENCRYPTION_BYTES: u64 = 16 << 10;
@@ -30,6 +30,8 @@ pub const PRODUCER_BYTES: u64 = 200;
 pub const TRANSACTIONAL_ID_BYTES: u64 = 500;
 /// A partition in a fetch session.
 pub const SESSION_PARTITION_BYTES: u64 = 200;
+/// A partition of a Fetch that waits for records.
+pub const WAITING_PARTITION_BYTES: u64 = 500;
 /// One value of the metrics that a client has pushed.
 pub const CLIENT_METRIC_BYTES: u64 = 200;
 

@@ -1,6 +1,7 @@
 //! A client connection: detects its protocol and reads its requests.
 
 use std::{
+    io,
     net::SocketAddr,
     pin::pin,
     sync::{Arc, OnceLock},
@@ -11,6 +12,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use tokio::{
     sync::mpsc,
+    task::JoinHandle,
     time::{Instant, sleep, timeout, timeout_at},
 };
 use tracing::{debug, info, warn};
@@ -54,6 +56,9 @@ const LOGIN_BYTES_MAX: usize = 64 << 10;
 /// The longest time for which a client may read the last response before the node closes the
 /// connection.
 const LAST_REPLY_MAX: Duration = Duration::from_secs(1);
+/// The longest wait for the responses to a client that has closed its connection. It may only have
+/// stopped sending, but a JoinGroup would hold the place of a dead client for minutes.
+const REPLIES_AFTER_END_MAX: Duration = Duration::from_secs(10);
 
 /// Accepts the clients of one listener while it is polled, and serves each in a task.
 pub fn accept<'a>(
@@ -142,8 +147,22 @@ async fn serve(frontend: Arc<Frontend>, listener: ListenerId, stream: TcpStream,
         }
         Err(error @ FrameError::Cut { .. }) => debug!(%peer, %error, "connection ended"),
     }
-    // Send the responses of requests that were already accepted.
-    match writer.await {
+    finish_replies(&frontend, writer, peer).await;
+}
+
+/// Sends the responses of requests that were already accepted.
+async fn finish_replies(
+    frontend: &Frontend,
+    mut writer: JoinHandle<io::Result<()>>,
+    peer: SocketAddr,
+) {
+    let written = match timeout(REPLIES_AFTER_END_MAX, &mut writer).await {
+        Ok(written) => written,
+        // A stop has a time limit of its own, and its clients still read.
+        Err(_elapsed) if frontend.broker.is_draining() => writer.await,
+        Err(_elapsed) => return writer.abort(),
+    };
+    match written {
         Ok(Ok(())) => {}
         Ok(Err(error)) => debug!(%peer, %error, "responses could not be sent"),
         Err(error) => warn!(%peer, %error, "internal error: the writer of a connection failed"),

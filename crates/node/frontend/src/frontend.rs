@@ -168,7 +168,7 @@ impl Frontend {
             controller_age: ControllerAge::default(),
             warnings: ClientWarnings::default(),
             validator: Validator::new(&broker.config),
-            overload: Overload::new(&broker.config.memory),
+            overload: Overload::new(&broker.config),
             producer_ids: ProducerIds::default(),
             searches: Semaphore::new(SEARCHES_MAX),
             tls,

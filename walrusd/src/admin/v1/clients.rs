@@ -126,8 +126,7 @@ mod tests {
         let clients = Clients::default();
         let runtime = walrus_host::local_runtime().build().unwrap();
         let _inside = runtime.enter();
-        let overload =
-            walrus_frontend::overload::Overload::new(&walrus_config::MemoryConfig::default());
+        let overload = walrus_frontend::overload::Overload::new(&walrus_config::Config::default());
         let at = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
         let listed: Vec<_> = (0..count)
             .map(|port| clients.enter(at(port), false, overload.pools(), UptimeMs(0)))

@@ -58,6 +58,8 @@ use crate::{
 
 /// The interval in which a client that is far over its quota is checked again.
 const OVERDRAWN_PAUSE: Duration = Duration::from_millis(100);
+/// The memory that a list waits for. With less, one response that is sent would admit hundreds of lists.
+const LISTING_BYTES: usize = 256 << 10;
 
 /// Whether the response can be large although the request is small, and has no records.
 const fn is_listing(api: Api) -> bool {
@@ -116,7 +118,7 @@ pub async fn begin(frontend: &Arc<Frontend>, client: &mut Client, frame: Bytes) 
             }
             if is_listing(request.api) {
                 // The size of the response is not known before it is made, and it is charged then.
-                drop(client.connection.response_memory.reserve(1).await);
+                drop(client.connection.response_memory.reserve(LISTING_BYTES).await);
             }
             if request.api == Api::Produce {
                 throttle.charge(Kind::Produce, frame.len());

@@ -51,6 +51,7 @@ pub(super) fn budget(frontend: &Frontend, (producers, partitions): (u64, u64)) -
     for shard in frontend.groups.loaded() {
         groups += cost(shard.group_count(), memory::GROUP_BYTES);
         groups += cost(shard.offset_count(), memory::OFFSET_BYTES);
+        groups += cost(shard.content_bytes(), 1);
     }
     let coordinators = frontend.transactions.loaded().into_iter();
     let ids = coordinators.filter_map(|shard| shard.look(|all| all.list().len()).ok()).sum();
@@ -60,7 +61,13 @@ pub(super) fn budget(frontend: &Frontend, (producers, partitions): (u64, u64)) -
         }
         State::Groups => groups,
         State::Producers => producers + cost(ids, memory::TRANSACTIONAL_ID_BYTES),
-        State::Sessions => cost(frontend.sessions.partitions(), memory::SESSION_PARTITION_BYTES),
+        State::Sessions => {
+            cost(frontend.sessions.partitions(), memory::SESSION_PARTITION_BYTES)
+                + cost(
+                    frontend.overload.waiting_fetches.partitions(),
+                    memory::WAITING_PARTITION_BYTES,
+                )
+        }
     };
     let reserves = frontend.overload.pools().map(|pool| pool.bytes_max() / RESERVE_PART);
     let caches = cost(frontend.validator.cached_bytes(), 1)

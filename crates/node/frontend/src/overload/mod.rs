@@ -4,6 +4,7 @@
 //! `../net/accounts.rs` counts CPU time, `memory.rs` counts state, and `watch.rs` acts on both.
 
 mod memory;
+mod waiting;
 pub(crate) mod watch;
 
 use std::sync::Arc;
@@ -12,10 +13,11 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 use walrus_admin_api::overload::NodeLoad;
 use walrus_broker::pool::Pool;
-use walrus_config::MemoryConfig;
+use walrus_config::Config;
 use walrus_quotas::memory::{Budget, State};
 use walrus_wire::kafka_protocol::error::ResponseError;
 
+use self::waiting::WaitingFetches;
 use crate::{
     codes::Refusal,
     net::{accounts::Accounts, clients::Connection},
@@ -25,6 +27,7 @@ use crate::{
 pub struct Overload {
     pub(crate) requests: Arc<Pool>,
     pub(crate) responses: Arc<Pool>,
+    pub(crate) waiting_fetches: WaitingFetches,
     accounts: Accounts,
     budget: Mutex<Budget>,
     view: Mutex<NodeLoad>,
@@ -32,10 +35,12 @@ pub struct Overload {
 
 impl Overload {
     /// Must be called in the runtime that serves the clients.
-    pub fn new(config: &MemoryConfig) -> Self {
+    pub fn new(config: &Config) -> Self {
+        let memory = &config.memory;
         Self {
-            requests: Pool::new(usize::try_from(config.requests_bytes_max).unwrap_or(usize::MAX)),
-            responses: Pool::new(config.answers_bytes_max),
+            requests: Pool::new(usize::try_from(memory.requests_bytes_max).unwrap_or(usize::MAX)),
+            responses: Pool::new(memory.answers_bytes_max),
+            waiting_fetches: WaitingFetches::new(config.memory_budget.unwrap_or(u64::MAX)),
             accounts: Accounts::new(Handle::current().metrics().num_workers()),
             budget: Mutex::default(),
             view: Mutex::default(),

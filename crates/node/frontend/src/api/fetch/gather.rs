@@ -45,6 +45,8 @@ pub(crate) const ANSWER_BYTES_MAX: usize = 55 << 20;
 pub(crate) const WAIT_MAX: Duration = Duration::from_secs(300);
 /// Longest wait for the bucket, whatever the client requests (Kafka's `remote.fetch.max.wait.ms`).
 pub(crate) const BUCKET_WAIT_MAX: Duration = Duration::from_millis(500);
+/// The delay of a response for which the node has no memory to wait longer.
+const SHORT_WAIT: Duration = Duration::from_millis(200);
 /// Why a partition that has records gives none.
 pub(crate) const SLOW_BUCKET: &str = "its records do not arrive from the bucket";
 pub(crate) const NO_MEMORY: &str =
@@ -161,10 +163,24 @@ impl Gathering {
 
     /// Reads until there is enough or `wait_ended` completes, and encodes the response.
     pub(super) async fn answer(
-        mut self,
+        self,
         received: Instant,
         wait_ended: impl Future<Output = ()>,
     ) -> Frames {
+        let (frames, due) = self.gather(received, wait_ended).await;
+        if let Some(due) = due {
+            tokio::time::sleep_until(due).await;
+        }
+        frames
+    }
+
+    /// Also returns when the response is due, if it was made early to save memory. Sent at once, it
+    /// would make the client ask again without a pause.
+    async fn gather(
+        mut self,
+        received: Instant,
+        wait_ended: impl Future<Output = ()>,
+    ) -> (Frames, Option<Instant>) {
         let mut wait_ended = pin!(wait_ended);
         let began = Instant::now();
         let wanted = match &self.scope {
@@ -180,7 +196,12 @@ impl Gathering {
         let mut pass = self.pass(&wanted).await;
         self.unconfirmed_since = None;
         let mut reading = began.elapsed();
+        let mut due = None;
         while !self.is_enough(&pass) && Instant::now() < self.deadline {
+            let Some(waiting) = self.frontend.overload.waiting_fetches.admit(wanted.len()) else {
+                due = Some(self.deadline.min(Instant::now() + SHORT_WAIT));
+                break;
+            };
             let news = Arc::new(Notify::new());
             // `watch` also reports commits since the partitions were read.
             let quiet = pass.found.iter().all(|found| match &found.partition {
@@ -197,6 +218,7 @@ impl Gathering {
                     () = &mut wait_ended => true,
                 };
             }
+            drop(waiting);
             // No partition has records, so reading all of them again would find none.
             if is_over && !pass.has_dropped_records {
                 break;
@@ -220,7 +242,7 @@ impl Gathering {
             (Stage::Read, reading),
         ];
         self.connection.tally().fetch.record(&stages);
-        frames
+        (frames, due)
     }
 
     fn count(&self, pass: &ReadPass) {

@@ -65,6 +65,8 @@ pub(crate) fn begin(
             let wait_ended = Arc::clone(&client.end_fetch_waits).notified_owned();
             Reply::later(async move {
                 let gathering = Gathering::new(frontend, local, connection, head, &request, scope);
+                // A request of many partitions is large, and the wait does not need it.
+                drop(request);
                 gathering.answer(received, wait_ended).await
             })
         }
