@@ -2,6 +2,8 @@
 //!
 //! Read next: `crates/node/config` for the settings, `lib.rs` for what runs.
 
+mod allocator;
+
 use std::{
     collections::BTreeMap,
     io::{self, Write as _},
@@ -9,6 +11,7 @@ use std::{
     process::ExitCode,
 };
 
+use anyhow::Context as _;
 use clap::Parser as _;
 use walrus_admin_api::{printable, printable_lines, settings};
 use walrus_config::{
@@ -27,9 +30,6 @@ const NOT_IMPORTED: u8 = 2;
 
 /// The exit status of `walrusd config check` when a node would not start.
 const NOT_ACCEPTED: u8 = 2;
-
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let args = Args::parse();
@@ -65,10 +65,18 @@ fn main() -> ExitCode {
             ended(tools::recover::run(&command, &config, &mut io::stdout().lock()))
         }),
         None => with_config(&args.flags, |config| match config.check_for_start() {
-            Ok(()) => ended(walrusd::run(config)),
+            Ok(()) => ended(run_node(config)),
             Err(error) => refused(&error),
         }),
     }
+}
+
+fn run_node(config: Config) -> anyhow::Result<()> {
+    if let Some(budget_bytes) = config.memory_budget {
+        allocator::keep_within(budget_bytes)
+            .context("cannot start the thread that frees memory")?;
+    }
+    walrusd::run(config)
 }
 
 fn check_settings(config: &Config) -> ExitCode {
