@@ -50,7 +50,7 @@ pub(crate) struct Account {
 pub(crate) struct Accounts {
     all: Mutex<BTreeMap<(IpAddr, String), Arc<Account>>>,
     threads: usize,
-    pub(crate) turns: Arc<Turns>,
+    turns: Arc<Turns>,
 }
 
 impl Accounts {
@@ -79,7 +79,7 @@ impl Accounts {
     }
 
     /// Counts the use of the time `since` the last call, and decides who takes turns from now on.
-    /// Returns the costliest clients.
+    /// `quota_cores` is the CPU quota, if the node uses it up. Returns the costliest clients.
     pub(crate) fn settle(
         &self,
         since: Duration,

@@ -17,7 +17,6 @@ pub(crate) struct Turns {
     is_contested: AtomicBool,
     /// `None` while turns follow each other without rests.
     pace: Mutex<Option<Pace>>,
-    has_rested: AtomicBool,
 }
 
 impl Turns {
@@ -27,7 +26,6 @@ impl Turns {
             began: Instant::now(),
             is_contested: AtomicBool::new(false),
             pace: Mutex::default(),
-            has_rested: AtomicBool::new(false),
         }
     }
 
@@ -52,7 +50,6 @@ impl Turns {
             // The runtime looks at its sockets and timers before it continues here.
             tokio::task::yield_now().await;
         } else {
-            self.has_rested.store(true, Relaxed);
             tokio::time::sleep(rest).await;
         }
         place
@@ -63,11 +60,6 @@ impl Turns {
         if let Some(pace) = self.pace.lock().as_mut() {
             pace.count_turn(computed);
         }
-    }
-
-    /// Whether a client has had to rest since the last call.
-    pub(crate) fn take_has_rested(&self) -> bool {
-        self.has_rested.swap(false, Relaxed)
     }
 
     fn rest(&self) -> Duration {

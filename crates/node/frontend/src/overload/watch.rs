@@ -20,8 +20,10 @@ const SETTLE_EVERY: Duration = Duration::from_secs(1);
 const INTERVALS_SHOWN: usize = 10;
 /// The average delay of the timer from which costly clients take turns.
 const LATE: Duration = Duration::from_millis(5);
-/// Turns last this long, because they are what makes the node punctual again.
-const TURNS_LAST: Duration = Duration::from_secs(5);
+/// They also do so from this share of a CPU quota on. Their rests keep the use a little above it.
+const AT_QUOTA: f64 = 0.8;
+/// Turns last for this number of intervals, because they are what makes the node punctual again.
+const INTERVALS_OF_TURNS: usize = 5;
 /// When a pool is empty, a connection that has held its memory for this long without progress is
 /// closed.
 const STALL_MAX: Duration = Duration::from_secs(2);
@@ -34,8 +36,7 @@ struct Interval {
     /// How late the timer has fired on average.
     delay: Duration,
     cpu_periods: Option<CpuPeriods>,
-    /// Whether costly clients had to rest, so that the node stayed below its CPU quota.
-    has_rested: bool,
+    is_at_quota: bool,
 }
 
 struct Watch {
@@ -44,7 +45,8 @@ struct Watch {
     delays: Vec<Duration>,
     began: Instant,
     intervals: VecDeque<Interval>,
-    late_at: Option<Instant>,
+    /// Of the process, when the interval began.
+    cpu_time: Duration,
     of_partitions: (u64, u64),
     /// The clients of the connections that were closed last.
     stalled: VecDeque<(Instant, String)>,
@@ -57,7 +59,7 @@ pub(crate) async fn run(frontend: Arc<Frontend>) {
         delays: Vec::new(),
         began: Instant::now(),
         intervals: VecDeque::new(),
-        late_at: None,
+        cpu_time: process::cpu_time(),
         of_partitions: (0, 0),
         stalled: VecDeque::new(),
     };
@@ -117,17 +119,22 @@ impl Watch {
             self.intervals.pop_front();
         }
         let quota = process::cpu_quota();
+        let cpu_time = process::cpu_time();
+        let used_cores =
+            cpu_time.saturating_sub(self.cpu_time).div_duration_f64(self.began.elapsed());
+        self.cpu_time = cpu_time;
+        // The first call ends no interval.
+        let is_at_quota = !self.intervals.is_empty()
+            && quota.is_some_and(|quota| used_cores >= AT_QUOTA * quota.cores);
         let cpu_periods = quota.map(|quota| quota.periods);
+        self.intervals.push_back(Interval { delay, cpu_periods, is_at_quota });
+        let mut recent = self.intervals.iter().rev().take(INTERVALS_OF_TURNS);
+        let was_at_quota = recent.clone().any(|interval| interval.is_at_quota);
+        let is_late = was_at_quota || recent.any(|interval| interval.delay >= LATE);
+        let is_late = is_late && !planted::is("no-turns");
+        // Far below its quota, a node that is late for another reason has no use for rests.
+        let quota_cores = if was_at_quota { quota.map(|quota| quota.cores) } else { None };
         let Frontend { broker, overload, .. } = &*self.frontend;
-        // Rests keep the node punctual, but they show that it would be late without them.
-        let has_rested = overload.accounts.turns.take_has_rested();
-        if delay >= LATE || has_rested || self.was_throttled(cpu_periods) {
-            self.late_at = Some(Instant::now());
-        }
-        self.intervals.push_back(Interval { delay, cpu_periods, has_rested });
-        let is_late =
-            self.late_at.is_some_and(|at| at.elapsed() < TURNS_LAST) && !planted::is("no-turns");
-        let quota_cores = quota.map(|quota| quota.cores);
         let costliest = overload.accounts.settle(self.began.elapsed(), is_late, quota_cores);
         self.began = Instant::now();
 
@@ -150,12 +157,6 @@ impl Watch {
         };
     }
 
-    /// The timer alone can miss this, if it fires just when each period of the quota begins.
-    fn was_throttled(&self, now: Option<CpuPeriods>) -> bool {
-        let before = self.intervals.back().and_then(|interval| interval.cpu_periods);
-        now.zip(before).is_some_and(|(now, before)| now.throttled > before.throttled)
-    }
-
     /// The median of a whole window, so that one pause of the process or its start is no overload.
     fn typical_delay(&self) -> Duration {
         let mut delays: Vec<Duration> = self.intervals.iter().map(|one| one.delay).collect();
@@ -174,9 +175,9 @@ impl Watch {
         let throttled = last.throttled.saturating_sub(first.throttled);
         let by_kernel = (100 * throttled).checked_div(all)?;
         // The quota is used up too while only the rests of clients keep the kernel from acting.
-        let rested = self.intervals.iter().filter(|interval| interval.has_rested).count();
-        let by_rests = u64::try_from(100 * rested / INTERVALS_SHOWN).unwrap_or(0);
-        Some(by_kernel.max(by_rests))
+        let at_quota = self.intervals.iter().filter(|interval| interval.is_at_quota).count();
+        let by_use = u64::try_from(100 * at_quota / INTERVALS_SHOWN).unwrap_or(0);
+        Some(by_kernel.max(by_use))
     }
 }
 
