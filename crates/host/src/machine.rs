@@ -60,6 +60,12 @@ pub trait Machine: Send + Sync {
     /// Blocks the calling thread as a busy machine would, so that other work overtakes it.
     fn delay(&self);
 
+    /// The cores that the process may use, if it has a quota.
+    fn cpu_quota(&self) -> Option<f64>;
+
+    /// The CPU time that the process has used.
+    fn cpu_time(&self) -> Duration;
+
     /// Opens a port. Port 0 stands for any free one.
     ///
     /// # Errors

@@ -32,6 +32,9 @@ pub struct CpuQuota {
 
 /// The smallest quota of the control groups of this process; `None` if none of them has one.
 pub fn cpu_quota() -> Option<CpuQuota> {
+    if let Some(machine) = simulated() {
+        return machine.cpu_quota().map(|cores| CpuQuota { cores, periods: CpuPeriods::default() });
+    }
     let mut found = Vec::new();
     for line in control_groups()?.lines() {
         let mut fields = line.splitn(3, ':').skip(1);
@@ -67,10 +70,10 @@ fn cores_in(limit: &str) -> Option<f64> {
     Some(f64::from(quota_us.get()) / f64::from(period_us.get()))
 }
 
-/// The CPU time that all threads of this process have used. Computing takes none in a simulation.
+/// The CPU time that all threads of this process have used.
 pub fn cpu_time() -> Duration {
-    if simulated().is_some() {
-        return Duration::ZERO;
+    if let Some(machine) = simulated() {
+        return machine.cpu_time();
     }
     clock_gettime(ClockId::ProcessCPUTime).try_into().unwrap_or_default()
 }

@@ -2,7 +2,7 @@
 //!
 //! Computing takes no simulated time, so work is counted by what it leads to: a thread wakes up, or
 //! bytes are sent. A process that has used up its quota stands still until a later period, as under
-//! a limit of the kernel.
+//! a limit of the kernel. Under a quota sending also takes time, so that a node can measure its clients.
 
 use std::time::Duration;
 
@@ -25,6 +25,11 @@ struct Quota {
     period: u128,
 }
 
+/// The CPU time for which some work stands.
+pub(crate) const fn time_of(work: u64) -> Duration {
+    Duration::from_micros(work)
+}
+
 fn period_at(time: Duration) -> u128 {
     time.as_nanos() / CPU_PERIOD.as_nanos()
 }
@@ -32,6 +37,10 @@ fn period_at(time: Duration) -> u128 {
 impl Cpu {
     pub(crate) const fn work(&self) -> u64 {
         self.work
+    }
+
+    pub(crate) fn quota_cores(&self) -> Option<f64> {
+        self.quota.map(|quota| time_of(quota.each_period).div_duration_f64(CPU_PERIOD))
     }
 
     /// # Panics

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use walrus_host::machine::{Connection, FileSystem, HeldLock, Listener, Lock, Machine};
 use walrus_storage::disk::Disk;
 
-use crate::{Process, network, schedule::Schedule, threads::Thread};
+use crate::{Process, cpu::time_of, network, schedule::Schedule, threads::Thread};
 
 pub(crate) struct CallersMachine;
 
@@ -43,6 +43,14 @@ impl Machine for CallersMachine {
 
     fn delay(&self) {
         thread().sleep(process().world().threads.plan(Schedule::busy_time));
+    }
+
+    fn cpu_quota(&self) -> Option<f64> {
+        process().quota_cores()
+    }
+
+    fn cpu_time(&self) -> Duration {
+        time_of(process().work())
     }
 
     fn listen(&self, address: SocketAddr) -> io::Result<Box<dyn Listener>> {

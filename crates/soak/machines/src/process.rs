@@ -13,6 +13,7 @@ use walrus_types::chance::Chance;
 
 use crate::{
     Machine, World,
+    cpu::time_of,
     schedule::{ProcessId, ProcessState, Schedule},
     threads::Thread,
 };
@@ -101,9 +102,18 @@ impl Process {
         self.world().threads.plan(|schedule| schedule.cpu(self.id()).limit(each_period, now));
     }
 
+    pub(crate) fn quota_cores(&self) -> Option<f64> {
+        self.world().threads.plan(|schedule| schedule.cpu(self.id()).quota_cores())
+    }
+
     pub(crate) fn count_sent(&self, bytes: usize) {
         let work = u64::try_from(bytes).unwrap_or(u64::MAX);
         self.world().threads.plan(|schedule| schedule.cpu(self.id()).charge(work));
+        if self.quota_cores().is_some()
+            && let Some(thread) = Thread::current()
+        {
+            thread.sleep(time_of(work));
+        }
     }
 
     /// As SIGKILL: no thread runs again, and the machine closes the sockets.

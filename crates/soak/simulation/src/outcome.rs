@@ -41,6 +41,8 @@ pub(crate) enum Rule {
     RolesMove,
     SlowIsNotDead,
     LoadReturns,
+    ShareIsKept,
+    MemoryIsKept,
     Recovery,
     OperationsEnd,
     HealthIsTrue,
@@ -118,6 +120,8 @@ impl fmt::Display for Rule {
                 "while a majority answers within the bounds, a controller exists"
             }
             Self::LoadReturns => "after a fault, the load returns to its former level",
+            Self::ShareIsKept => "a well-behaved client keeps its share",
+            Self::MemoryIsKept => "a node keeps to its memory budget",
             Self::RolesMove => "a node that nobody can reach gives up its roles",
             Self::Recovery => "after the faults, every client makes progress",
             Self::OperationsEnd => "an operator's command does what it says",

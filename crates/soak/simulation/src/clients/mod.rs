@@ -6,12 +6,14 @@
 //!  membership, offsets             the requests of groups
 //!  session, connection             find the node for a request, and talk to it
 //!  text                            the same for the text protocol
+//!  careless                        a client that misbehaves, and writes no history
 //!  records, witness, error         batches, entries of the history, and what a client survives
 //! ```
 //!
 //! A client retries until it knows the outcome, so its caller sets the time limit. An [`Error`] that
 //! reaches the caller would have ended a real client too.
 
+mod careless;
 mod connection;
 mod consumer;
 mod error;
@@ -27,6 +29,7 @@ mod witness;
 mod workloads;
 
 pub(crate) use self::{
+    careless::Careless,
     connection::Connection,
     error::Error,
     offsets::{Committer, Position, bounds, commit_offsets, committed_offsets},

@@ -72,7 +72,7 @@ pub(crate) enum Scene {
         script: Script,
         second_cut_ms: u64,
     },
-    /// All three nodes are slow, or short of CPU time.
+    /// All three nodes are slow, or short of CPU time or memory.
     Overload {
         script: Script,
         strain: Strain,
@@ -113,6 +113,26 @@ pub(crate) enum Strain {
     Delays { round_trip_ms: u64, flush_ms: u64 },
     /// Each node may do `headroom` times the work that it does at rest, and then all of them pause.
     CpuLimit { headroom: u64, pause_ms: u64 },
+    /// Each node has little memory, and one client misbehaves. With `headroom`, CPU time is limited too.
+    CarelessClient {
+        habit: Habit,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        headroom: Option<u64>,
+    },
+}
+
+/// What a careless client does on each of its connections.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Habit {
+    /// It asks for records, and never reads the response.
+    Freeze,
+    /// It asks for the metadata of all topics without a pause.
+    Flood,
+    /// It connects again for each request.
+    Reconnect,
+    /// It commits offsets for a new group each time.
+    InventGroups,
 }
 
 /// How a topic keeps its records.

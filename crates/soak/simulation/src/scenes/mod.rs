@@ -16,10 +16,12 @@
 //! | `damage/` | damaged, missing and older files |
 //! | `deposed.rs` | a leader that is replaced while its lease lasts |
 //! | `overload.rs` | slow links, slow flushes and a CPU limit |
+//! | `careless.rs` | a client that freezes, floods, reconnects or invents groups |
 //! | `retention.rs` | retention, DeleteRecords, and a new topic with an old name |
 //! | `growth.rs` | large metadata |
 //! | `links/` | mirrors, promotions and failovers between two clusters |
 
+mod careless;
 mod copies;
 mod damage;
 mod deposed;

@@ -6,6 +6,7 @@ use tokio::time::{Instant, sleep};
 use walrus_machines::{CPU_PERIOD, DriveFaults, Link};
 
 use super::{
+    careless,
     site::{Site, is_ready, own_plan},
     witness::{in_time, producer_at, session_at},
 };
@@ -17,7 +18,7 @@ use crate::{
     outcome::{Failure, Rule},
     run::Run,
     scenario::{
-        scenes::{Script, Strain},
+        scenes::{Habit, Script, Strain},
         workloads::Isolation,
     },
 };
@@ -39,6 +40,11 @@ pub(super) async fn play(
     let mut plan = own_plan(run, script);
     // A lease that is set does not stretch.
     plan.settings.remove("failover.lease-ms");
+    if matches!(strain, Strain::CarelessClient { .. }) {
+        plan.settings.insert("memory.limit-bytes".to_owned(), careless::BUDGET_BYTES.to_string());
+        // One node gets all groups, and so runs out of memory soon.
+        plan.settings.insert("groups.offsets-partitions".to_owned(), "1".to_owned());
+    }
     let site = Site::own(run, plan, script).await?;
     site.calm().await?;
     act.took_effect(&[]);
@@ -47,6 +53,20 @@ pub(super) async fn play(
             delays(&site, round_trip_ms, flush_ms).await?;
         }
         Strain::CpuLimit { headroom, pause_ms } => cpu_limit(&site, headroom, pause_ms).await?,
+        Strain::CarelessClient { habit, headroom } => {
+            let steady = careless::Steady::start(&site, habit).await?;
+            let nodes = site.cluster.nodes();
+            if let Some(headroom) = headroom {
+                limit(&nodes, Some(headroom * busiest(&nodes).await.max(1)));
+            }
+            careless::play(&site, steady, habit).await?;
+            limit(&nodes, None);
+            if habit == Habit::InventGroups {
+                // Health warns until an operator deletes the groups.
+                site.retire();
+                return Ok(());
+            }
+        }
     }
     site.close().await
 }
@@ -68,6 +88,14 @@ async fn delays(site: &Site, round_trip_ms: u64, flush_ms: u64) -> Result<(), Fa
     let _slow = site.run.layers.lay(layers);
     serves_steadily(site, &nodes, "with these delays").await?;
 
+    // After a reset, each leader has to ask its followers where their logs end.
+    for node in &nodes {
+        for other in nodes.iter().filter(|other| other.id > node.id) {
+            site.run.world.reset_connections(node.machine.address(), other.machine.address());
+        }
+    }
+    serves_steadily(site, &nodes, "after a reset of the connections").await?;
+
     let Some(controller) = controller_among(&nodes).await else {
         return Err(Rule::SlowIsNotDead.broken("the controller is lost again"));
     };
@@ -86,10 +114,7 @@ async fn cpu_limit(site: &Site, headroom: u64, pause_ms: u64) -> Result<(), Fail
     sleep(STEADY).await;
     let nodes = site.cluster.nodes();
     let before = busiest(&nodes).await;
-    let limit = |each_period| {
-        nodes.iter().filter_map(|node| node.process()).for_each(|one| one.limit_work(each_period));
-    };
-    limit(Some(headroom * before.max(1)));
+    limit(&nodes, Some(headroom * before.max(1)));
     let paused: Vec<_> = nodes.iter().map(Node::pause).collect();
     sleep(Duration::from_millis(pause_ms)).await;
     drop(paused);
@@ -107,8 +132,14 @@ async fn cpu_limit(site: &Site, headroom: u64, pause_ms: u64) -> Result<(), Fail
         }
     }
     site.run.count("loads that returned after a pause", 1);
-    limit(None);
+    limit(&nodes, None);
     Ok(())
+}
+
+fn limit(nodes: &[Rc<Node>], work_each_period: Option<u64>) {
+    for process in nodes.iter().filter_map(|node| node.process()) {
+        process.limit_work(work_each_period);
+    }
 }
 
 /// The greatest work that a node does in a period, on average.

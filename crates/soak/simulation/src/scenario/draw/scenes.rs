@@ -5,7 +5,7 @@ use walrus_types::chance::Chance;
 use super::{dice::Dice, links};
 use crate::scenario::{
     Scenario,
-    scenes::{Damage, Harm, Keeping, Limit, Newcomer, ObjectKind, Scene, Script, Strain},
+    scenes::{Damage, Habit, Harm, Keeping, Limit, Newcomer, ObjectKind, Scene, Script, Strain},
 };
 
 type Draw = fn(&mut Dice<'_>) -> Scene;
@@ -103,7 +103,18 @@ impl Scene {
 
 fn overload(dice: &mut Dice<'_>) -> Scene {
     let mut script = script(dice, &[3], &[Keeping::Plain]);
-    let strain = if dice.random.one_in(3) {
+    let strain = if dice.random.one_in(2) {
+        script.partitions = dice.pick(&[16, 64]);
+        let habit =
+            dice.pick(&[Habit::Freeze, Habit::Flood, Habit::Reconnect, Habit::InventGroups]);
+        // Under a quota, the other two habits would not reach the end of the memory.
+        // With less headroom, one response would take more than the quota of a period.
+        let headroom = match habit {
+            Habit::Flood | Habit::Reconnect => Some(dice.pick(&[20, 50])),
+            Habit::Freeze | Habit::InventGroups => None,
+        };
+        Strain::CarelessClient { habit, headroom }
+    } else if dice.random.one_in(3) {
         script.partitions = u8::MAX;
         Strain::CpuLimit { headroom: dice.pick(&[3, 5]), pause_ms: dice.random.between(500, 3000) }
     } else {
