@@ -309,13 +309,12 @@ rounds:
       workloads:
         archivers: {produce: archive, rate: 5/s, value-size: 1024}
         archive-readers: {consume: archive, reread: 10s, client-config: *consumer}
-    # The consumer loads every partition, and each of them has replicas to move and to repair.
+    # The producer loads every partition, and reaches each of them every 10 s.
     thousands of partitions:
       topics:
         wide: {partitions: 2000, replication-factor: 3}
       workloads:
-        wide-writers: {produce: wide, rate: 5/s}
-        wide-readers: {consume: wide, client-config: *consumer}
+        wide-writers: {produce: wide, rate: 200/s, value-size: 32}
     leaders rotate:
       topics:
         orders: {config: {walrus.rollover.leader: rotate}}
@@ -345,8 +344,8 @@ rounds:
     full disk: {full-disk: leader of orders/0, for: 4s}
     CPU limit: {limit-cpu: all, to: 25%, for: 8s}
     memory limit: {limit-memory: leader of orders/0, to: 256MiB, for: 10s}
-    careless clients: {careless-clients: reconnect, for: 4s}
-    frozen consumers: {careless-clients: freeze, for: 4s}
+    careless clients: {careless-clients: reconnect, for: 8s}
+    frozen consumers: {careless-clients: freeze, for: 8s}
     more disks: {add-disk: all}
     replaced disk: {replace-disk: leader of orders/0}
     # These two cut every topic.

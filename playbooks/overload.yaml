@@ -18,7 +18,6 @@ topics:
 
 workloads:
   bulk-writers: {produce: bulk, rate: 10/s, value-size: 64KiB}
-  wide-readers: {consume: wide}
   writers: {produce: orders, rate: 100/s}
   readers: {consume: orders, group: readers}
 

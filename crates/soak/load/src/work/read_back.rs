@@ -144,6 +144,8 @@ pub(super) fn read(
             );
         }
     }
+    // Otherwise each of the next requests would wait behind a Fetch that waits for records.
+    consumer.unassign()?;
     // Record the offsets again, so that the checker sees whether they changed meanwhile.
     for partition in found.partitions() {
         persist(work, patience, || reader.bounds(&consumer, partition.id(), METADATA_TIMEOUT))?;

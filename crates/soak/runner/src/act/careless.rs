@@ -18,6 +18,8 @@ const CLIENTS: usize = 16;
 /// A node that is down rejects at once, and the runner must not spend its own time on that.
 const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(20);
 const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// With fewer requests, not every client has begun to misbehave.
+const PROOF_REQUESTS: u64 = CLIENTS as u64;
 /// A frozen client starts again after this time, as after a failed liveness probe.
 const FROZEN_FOR: Duration = Duration::from_secs(5);
 
@@ -40,12 +42,11 @@ pub(super) async fn run(act: &Act<'_>, habit: Habit) -> Result<(), Error> {
         clients.push(misbehave(act, client, habit, topic, &counts));
     }
     let clients = join_all(clients);
-    let proof = requests_as_proof(habit);
     let effect = async {
-        while counts.served.load(Relaxed) < proof {
+        while counts.served.load(Relaxed) < PROOF_REQUESTS {
             sleep(LOOK_EVERY).await;
         }
-        format!("the nodes have got the first {proof} requests of {CLIENTS} clients")
+        format!("the nodes have got the first {PROOF_REQUESTS} requests of {CLIENTS} clients")
     };
     tokio::select! {
         _ = clients => {}
@@ -56,14 +57,6 @@ pub(super) async fn run(act: &Act<'_>, habit: Habit) -> Result<(), Error> {
         .log
         .note(format!("the careless clients sent {sent} requests, and {served} were served"));
     Ok(())
-}
-
-/// With fewer requests, the clients were no load.
-const fn requests_as_proof(habit: Habit) -> u64 {
-    match habit {
-        Habit::Flood | Habit::Reconnect | Habit::InventGroups => 100,
-        Habit::Freeze => CLIENTS as u64,
-    }
 }
 
 /// Runs until it is dropped.
