@@ -10,7 +10,7 @@ pub(crate) mod watch;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use tokio::runtime::Handle;
+use tokio::{runtime::Handle, sync::Semaphore};
 use walrus_admin_api::overload::NodeLoad;
 use walrus_broker::pool::Pool;
 use walrus_config::Config;
@@ -23,11 +23,15 @@ use crate::{
     net::{accounts::Accounts, clients::Connection},
 };
 
+/// The requests for all offsets of a group that are in progress at once.
+const OFFSET_LISTS_MAX: usize = 16;
+
 #[derive(Debug)]
 pub struct Overload {
     pub(crate) requests: Arc<Pool>,
     pub(crate) responses: Arc<Pool>,
     pub(crate) waiting_fetches: WaitingFetches,
+    pub(crate) offset_lists: Semaphore,
     accounts: Accounts,
     budget: Mutex<Budget>,
     view: Mutex<NodeLoad>,
@@ -41,6 +45,7 @@ impl Overload {
             requests: Pool::new(usize::try_from(memory.requests_bytes_max).unwrap_or(usize::MAX)),
             responses: Pool::new(memory.answers_bytes_max),
             waiting_fetches: WaitingFetches::new(config.memory_budget.unwrap_or(u64::MAX)),
+            offset_lists: Semaphore::new(OFFSET_LISTS_MAX),
             accounts: Accounts::new(Handle::current().metrics().num_workers()),
             budget: Mutex::default(),
             view: Mutex::default(),

@@ -1,10 +1,12 @@
-//! Limits the partitions of the Fetch requests that wait for records, because each of them takes memory.
+//! Limits the partitions of the Fetch requests that are being read or wait for records, because each of
+//! them takes memory.
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
+use tokio::sync::{Semaphore, SemaphorePermit};
 use walrus_quotas::memory::WAITING_PARTITION_BYTES;
 
-/// They may take this part of the memory budget.
+/// Those that are read, and those that wait, may each take this part of the memory budget.
 const BUDGET_PART: u64 = 8;
 /// A Fetch of at most this number of partitions may always wait. The cost of its connection covers that.
 const FEW_PARTITIONS: usize = 8;
@@ -12,7 +14,9 @@ const FEW_PARTITIONS: usize = 8;
 #[derive(Debug)]
 pub(crate) struct WaitingFetches {
     partitions: AtomicUsize,
-    partitions_max: usize,
+    partitions_max: u32,
+    /// Has a permit for each partition that may be read for the first time now.
+    first_reads: Semaphore,
 }
 
 /// The permission of one Fetch to wait, which ends on drop.
@@ -25,8 +29,18 @@ pub(crate) struct Waiting<'a> {
 impl WaitingFetches {
     pub(super) fn new(budget_bytes: u64) -> Self {
         let partitions_max = budget_bytes / BUDGET_PART / WAITING_PARTITION_BYTES;
-        let partitions_max = usize::try_from(partitions_max).unwrap_or(usize::MAX);
-        Self { partitions: AtomicUsize::new(0), partitions_max }
+        let partitions_max = u32::try_from(partitions_max).unwrap_or(u32::MAX);
+        let first_reads = Semaphore::new(partitions_max as usize);
+        Self { partitions: AtomicUsize::new(0), partitions_max, first_reads }
+    }
+
+    /// Waits until the node has memory to read this number of partitions. Few need no permit.
+    pub(crate) async fn admit_read(&self, partitions: usize) -> Option<SemaphorePermit<'_>> {
+        if partitions <= FEW_PARTITIONS {
+            return None;
+        }
+        let permits = u32::try_from(partitions).unwrap_or(u32::MAX).min(self.partitions_max);
+        Some(self.first_reads.acquire_many(permits).await.expect("nobody closes the semaphore"))
     }
 
     pub(super) fn partitions(&self) -> usize {
@@ -37,7 +51,8 @@ impl WaitingFetches {
     pub(crate) fn admit(&self, partitions: usize) -> Option<Waiting<'_>> {
         let before = self.partitions.fetch_add(partitions, Relaxed);
         let waiting = Waiting { all: self, partitions };
-        let fits = partitions <= FEW_PARTITIONS || before + partitions <= self.partitions_max;
+        let fits =
+            partitions <= FEW_PARTITIONS || before + partitions <= self.partitions_max as usize;
         fits.then_some(waiting)
     }
 }
@@ -50,6 +65,8 @@ impl Drop for Waiting<'_> {
 
 #[cfg(test)]
 mod tests {
+    use futures::FutureExt as _;
+
     use super::*;
 
     #[test]
@@ -60,5 +77,15 @@ mod tests {
         assert!(all.admit(FEW_PARTITIONS).is_some());
         drop(wide);
         assert_eq!(all.partitions(), 0);
+    }
+
+    #[tokio::test]
+    async fn beyond_the_limit_a_wide_fetch_is_read_after_the_others() {
+        let all = WaitingFetches::new(1_000 * BUDGET_PART * WAITING_PARTITION_BYTES);
+        let widest = all.admit_read(5_000).await;
+        assert!(all.admit_read(FEW_PARTITIONS + 1).now_or_never().is_none());
+        assert!(all.admit_read(FEW_PARTITIONS).now_or_never().is_some());
+        drop(widest);
+        assert!(all.admit_read(1_000).now_or_never().is_some());
     }
 }

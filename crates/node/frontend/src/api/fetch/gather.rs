@@ -183,6 +183,8 @@ impl Gathering {
     ) -> (Frames, Option<Instant>) {
         let mut wait_ended = pin!(wait_ended);
         let began = Instant::now();
+        let first_read =
+            self.frontend.overload.waiting_fetches.admit_read(self.scope.partition_count()).await;
         let wanted = match &self.scope {
             Scope::Full(wanted) => wanted.clone(),
             Scope::New(session) | Scope::Incremental(session) => session.lock().wanted(),
@@ -194,11 +196,12 @@ impl Gathering {
             }
         }
         let mut pass = self.pass(&wanted).await;
+        drop(first_read);
         self.unconfirmed_since = None;
         let mut reading = began.elapsed();
         let mut due = None;
         while !self.is_enough(&pass) && Instant::now() < self.deadline {
-            let Some(waiting) = self.frontend.overload.waiting_fetches.admit(wanted.len()) else {
+            let Some(_waiting) = self.frontend.overload.waiting_fetches.admit(wanted.len()) else {
                 due = Some(self.deadline.min(Instant::now() + SHORT_WAIT));
                 break;
             };
@@ -218,7 +221,6 @@ impl Gathering {
                     () = &mut wait_ended => true,
                 };
             }
-            drop(waiting);
             // No partition has records, so reading all of them again would find none.
             if is_over && !pass.has_dropped_records {
                 break;

@@ -85,6 +85,16 @@ pub enum Scope {
     Incremental(Arc<Mutex<Session>>),
 }
 
+impl Scope {
+    /// The number of partitions that the request reads.
+    pub(super) fn partition_count(&self) -> usize {
+        match self {
+            Self::Full(wanted) => wanted.len(),
+            Self::New(session) | Self::Incremental(session) => session.lock().partitions.len(),
+        }
+    }
+}
+
 /// All sessions of a node.
 #[derive(Debug)]
 pub struct Sessions {

@@ -7,6 +7,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use tokio::sync::SemaphorePermit;
 use walrus_groups::{CommittedOffset, Identity};
 use walrus_metadata::Metadata;
 use walrus_wire::kafka_protocol::{
@@ -25,7 +26,7 @@ use walrus_wire::kafka_protocol::{
 use super::convert::{OFFSETS_BY_ID_SINCE, name_of, text, told};
 use crate::{
     access::Access,
-    api::{Head, quirks::Library},
+    api::{Head, LISTING_BYTES, quirks::Library},
     codes::Refusal,
     frontend::Frontend,
     net::{client::Client, replies::Reply},
@@ -66,6 +67,7 @@ pub async fn fetch(
     head: Head,
     request: OffsetFetchRequest,
 ) -> Reply {
+    let _place = wait_for_memory(frontend, client, head.version, &request).await;
     // Older versions do not know unstable offsets.
     let library = if head.version >= STABLE_SINCE { Library::of(client) } else { Library::Other };
     if head.version < MANY_SINCE {
@@ -109,6 +111,27 @@ pub async fn fetch(
         groups.push(answer.with_group_id(group.group_id));
     }
     head.ready(&OffsetFetchResponse::default().with_groups(groups))
+}
+
+/// A small request for all offsets has a large response, which is charged only when it is complete.
+/// So only a few are in progress at once, and each begins when the pool has room.
+async fn wait_for_memory<'a>(
+    frontend: &'a Frontend,
+    client: &Client,
+    version: i16,
+    request: &OffsetFetchRequest,
+) -> Option<SemaphorePermit<'a>> {
+    let wants_all = if version < MANY_SINCE {
+        request.topics.is_none()
+    } else {
+        request.groups.iter().any(|group| group.topics.is_none())
+    };
+    if !wants_all {
+        return None;
+    }
+    let place = frontend.overload.offset_lists.acquire().await;
+    drop(client.connection.response_memory.reserve(LISTING_BYTES).await);
+    Some(place.expect("nobody closes the semaphore"))
 }
 
 /// Sets the names of topics from their ids. Removes and returns those that do not exist.
