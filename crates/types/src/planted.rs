@@ -92,10 +92,9 @@ pub const OF_DAMAGED_FILES: [(&str, &str); 28] = [
 ];
 
 /// Bugs that only slow or overloaded machines show.
-const OF_OVERLOAD: [(&str, &str); 7] = [
+const OF_OVERLOAD: [(&str, &str); 6] = [
     ("late-answers-dropped", "the answer to a heartbeat of Raft counts only within 100 ms"),
     ("late-votes-dropped", "a vote counts only within 225 ms"),
-    ("late-positions-dropped", "the end of a follower's log counts only within 500 ms"),
     ("all-partitions-probed", "a node without a controller probes every partition all the time"),
     ("stalled-clients-kept", "a client that reads nothing keeps the memory of its responses"),
     ("no-turns", "other clients wait behind every connection of a costly one"),

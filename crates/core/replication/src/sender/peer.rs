@@ -12,7 +12,7 @@
 
 use std::collections::VecDeque;
 
-use walrus_types::{Offset, planted};
+use walrus_types::Offset;
 
 use super::{Effect, SenderLimits};
 use crate::{cursors::ReplicaId, replica::Position, roll::UptimeMs};
@@ -250,12 +250,6 @@ impl Peer {
         let asks = match self.feed {
             Feed::Paused(until) if now >= until => {
                 self.restart(Feed::Asked { at: now, wait_ms: ASK_AGAIN_MIN_MS });
-                true
-            }
-            Feed::Asked { at, wait_ms }
-                if now.since(at) >= wait_ms && planted::is("late-positions-dropped") =>
-            {
-                self.restart(Feed::Asked { at: now, wait_ms });
                 true
             }
             // The stream stays the same, so that a late response to the earlier request counts too.
