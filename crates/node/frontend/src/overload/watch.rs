@@ -20,7 +20,8 @@ const SETTLE_EVERY: Duration = Duration::from_secs(1);
 const INTERVALS_SHOWN: usize = 10;
 /// The average delay of the timer from which costly clients take turns.
 const LATE: Duration = Duration::from_millis(5);
-/// They also do so from this share of a CPU quota on. Their rests keep the use a little above it.
+/// Costly clients also take turns when the node uses this share of its CPU quota. It is lower than the
+/// share to which the node slows them, so that slowing them does not end the turns.
 const AT_QUOTA: f64 = 0.8;
 /// Turns last for this number of intervals, because they are what makes the node punctual again.
 const INTERVALS_OF_TURNS: usize = 5;
