@@ -29,6 +29,7 @@ use crate::{
         GROUP_NAME_BYTES_MAX, GROUPS_MAX, GroupLimits, MEMBER_BYTES_MAX, OFFSETS_MAX, PROTOCOLS_MAX,
     },
     member::bytes_of,
+    memory::Memory,
     offsets::{CommittedOffset, GroupsInTransactions, IsGone},
     records::Record,
     requests::{At, Commit, Heartbeat, Identity, Join, Leaver, Matching, NewOffset, Sync},
@@ -40,8 +41,7 @@ use crate::{
 #[derive(Debug)]
 pub struct Coordinator {
     limits: GroupLimits,
-    /// The node has no memory for further groups.
-    is_short_of_memory: bool,
+    memory: Memory,
     topics: Box<dyn Topics>,
     groups: BTreeMap<String, Group>,
     /// When to call [`Group::tick`] for each group: no later than its deadline.
@@ -67,7 +67,7 @@ impl Coordinator {
         let in_flight = InFlight::default();
         let mut coordinator = Self {
             limits,
-            is_short_of_memory: false,
+            memory: Memory::Enough,
             topics: Box::new(()),
             groups,
             timers,
@@ -88,9 +88,8 @@ impl Coordinator {
         self.topics = topics;
     }
 
-    /// While this is set, new groups are rejected, and so are new offsets that no member commits.
-    pub const fn set_short_of_memory(&mut self, is_short: bool) {
-        self.is_short_of_memory = is_short;
+    pub const fn set_memory(&mut self, memory: Memory) {
+        self.memory = memory;
     }
 
     /// The offsets and queues of all groups.
@@ -124,6 +123,7 @@ impl Coordinator {
         let mut context = Context {
             at,
             limits: &self.topics.limits(id).unwrap_or(self.limits),
+            memory: self.memory,
             topics: &*self.topics,
             in_flight: &mut self.in_flight,
             out,
@@ -192,7 +192,8 @@ impl Coordinator {
             return Err(GroupError::TooLarge);
         }
         if self.groups.contains_key(&join.group) {
-            return Ok(());
+            // Only a member that is new has no id yet.
+            return if join.member.is_empty() { self.memory.admit_member() } else { Ok(()) };
         }
         if !join.member.is_empty() {
             return Err(GroupError::UnknownMember);
@@ -204,7 +205,7 @@ impl Coordinator {
         if self.groups.len() >= GROUPS_MAX {
             return Err(GroupError::TooManyGroups);
         }
-        if self.is_short_of_memory {
+        if self.memory >= Memory::Short {
             return Err(GroupError::NoMemory);
         }
         self.groups.insert(id.to_owned(), Group::new(id, at.wall));
@@ -343,6 +344,7 @@ impl Coordinator {
         let mut context = Context {
             at,
             limits: &self.limits,
+            memory: self.memory,
             topics: &*self.topics,
             in_flight: &mut self.in_flight,
             out,
@@ -361,7 +363,7 @@ impl Coordinator {
             let is_new = |new: &NewOffset| group.offsets.get(&new.topic, new.partition).is_none();
             // An application that runs must be able to commit for each partition that it is given.
             let is_outsider = commit.member.is_empty();
-            if self.is_short_of_memory && is_outsider && commit.offsets.iter().any(is_new) {
+            if self.memory >= Memory::Short && is_outsider && commit.offsets.iter().any(is_new) {
                 return Err(GroupError::NoMemory);
             }
             return Ok(());

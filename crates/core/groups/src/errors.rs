@@ -37,7 +37,7 @@ pub enum GroupError {
     #[error("the coordinator already has {max} groups, the maximum", max = crate::GROUPS_MAX)]
     TooManyGroups,
     #[error(
-        "the node has no memory for more groups or offsets: delete unused groups, or give it more"
+        "the node has no memory for more groups, members or offsets: delete unused groups, or give it more"
     )]
     NoMemory,
     /// The member's metadata is too large, or that of the whole group with it.

@@ -13,6 +13,7 @@ use walrus_types::{
 };
 
 use crate::{
+    Memory,
     effects::{Answer, AppendId, Effect, JoinRefusal, Outcome, Waiter},
     errors::{GroupError, OffsetError},
     limits::{GroupLimits, IN_FLIGHT_MAX},
@@ -293,6 +294,7 @@ impl InFlight {
 pub(crate) struct Context<'a> {
     pub(crate) at: At,
     pub(crate) limits: &'a GroupLimits,
+    pub(crate) memory: Memory,
     pub(crate) topics: &'a dyn Topics,
     pub(crate) in_flight: &'a mut InFlight,
     pub(crate) out: &'a mut Vec<Effect>,

@@ -36,6 +36,7 @@ mod in_flight;
 mod limits;
 mod load;
 mod member;
+mod memory;
 mod offsets;
 mod protocol;
 pub mod records;
@@ -64,6 +65,7 @@ pub use limits::{
     PROTOCOLS_MAX, Timing,
 };
 pub use load::Loader;
+pub use memory::Memory;
 pub use offsets::{CommittedOffset, IsGone, NO_LEADER_EPOCH};
 pub use protocol::Protocol;
 pub use requests::{At, Commit, Heartbeat, Identity, Join, Leaver, Matching, NewOffset, Sync};

@@ -136,6 +136,7 @@ impl<M: Clone + Default + PartialEq> Roster<M> {
         if self.seats.len() >= context.limits.members_max.min(SEATS_MAX) {
             return Err(GroupError::GroupFull);
         }
+        context.memory.admit_member()?;
         self.raise_epoch();
         Ok(Seat::default())
     }

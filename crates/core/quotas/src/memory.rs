@@ -78,15 +78,29 @@ impl Budget {
     /// room is used up, so a flood of groups keeps no client from connecting or producing.
     #[must_use]
     pub fn rejects(&self, state: State) -> bool {
-        let room = self.room();
-        let is_large = self.states[state as usize] > room / LEAST_PART;
+        let is_large = self.is_large(state);
         let is_near_limit =
             self.measured.is_some_and(|bytes| bytes >= self.total / 100 * MEASURED_PERCENT_MAX);
         if is_near_limit {
             // A long name or text makes state many times larger than its cost. Connections have none.
             return is_large || state != State::Connections;
         }
-        is_large && self.states.iter().sum::<u64>() >= room
+        is_large && self.states.iter().sum::<u64>() >= self.room()
+    }
+
+    /// Whether this kind takes enough to matter.
+    #[must_use]
+    pub fn is_large(&self, state: State) -> bool {
+        self.states[state as usize] > self.room() / LEAST_PART
+    }
+
+    /// Whether even what exists of this kind may not grow. That hurts running applications, so it
+    /// begins only well beyond the point at which a flood of new state is stopped.
+    #[must_use]
+    pub fn stops_growth(&self, state: State) -> bool {
+        let is_far_over = self.states[state as usize] >= self.room() + self.total / LEAST_PART;
+        let is_at_limit = self.measured.is_some_and(|bytes| !may_load(self.total, bytes));
+        is_far_over || (is_at_limit && self.is_large(state))
     }
 }
 
@@ -127,6 +141,16 @@ mod tests {
             rejected(Budget { measured: Some(220 * MIB), ..counted }),
             [State::Groups, State::Producers, State::Sessions]
         );
+    }
+
+    #[test]
+    fn existing_state_stops_growing_only_far_beyond_the_room_or_at_the_limit() {
+        let stops = |budget: Budget| budget.stops_growth(State::Groups);
+        assert!(!stops(small([0, 111, 0, 0])));
+        assert!(stops(small([0, 112, 0, 0])));
+        assert!(!stops(Budget { measured: Some(220 * MIB), ..small([0, 20, 0, 0]) }));
+        assert!(stops(Budget { measured: Some(231 * MIB), ..small([0, 20, 0, 0]) }));
+        assert!(!stops(Budget { measured: Some(231 * MIB), ..small([0, 2, 0, 0]) }));
     }
 
     #[test]

@@ -90,6 +90,7 @@ impl Consumers {
                 return Err(GroupError::GroupFull);
             }
             None => {
+                context.memory.admit_member()?;
                 self.raise_epoch();
                 let mut member = Consumer::default();
                 member.value.instance = instance.map(str::to_owned);

@@ -251,6 +251,9 @@ impl Consumers {
                 .into_iter()
                 .filter_map(|name| Some((name.clone(), context.topics.find(name)?)))
                 .collect();
+            if !context.memory.admits_topics(&found, &self.topics, self.owners.len()) {
+                return;
+            }
             let is_matched_anew =
                 before.iter().any(|(pattern, (topics, _))| self.matched[pattern].0 != *topics);
             if (found != self.topics || is_matched_anew) && self.epoch == self.target_epoch {

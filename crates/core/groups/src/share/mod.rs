@@ -111,6 +111,10 @@ impl ShareGroup {
         if self.roster.has_current_targets() && topics == self.topics {
             return;
         }
+        let assigned = self.roster.seats.values().map(|seat| seat.own.assigned.len()).sum();
+        if !context.memory.admits_topics(&topics, &self.topics, assigned) {
+            return;
+        }
         self.roster.begin_new_targets(now);
         self.start_added_partitions(&topics, room, context.at.wall);
         self.topics = topics;

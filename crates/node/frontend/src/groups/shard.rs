@@ -26,7 +26,7 @@ use walrus_broker::{
     partition::{AppendFailure, Partition, Receipt, registry::Unavailable},
 };
 use walrus_groups::{
-    Answer, AppendId, At, Coordinator, Effect, Loader, Outcome, Waiter, records::Record,
+    Answer, AppendId, At, Coordinator, Effect, Loader, Memory, Outcome, Waiter, records::Record,
 };
 use walrus_replication::{Acks, RollReason, SequenceError, Stored};
 use walrus_types::{Epoch, Offset, TimestampMs, UptimeMs};
@@ -329,9 +329,9 @@ impl Shard {
         self.core.lock().coordinator.as_ref().map_or(0, Coordinator::content_bytes)
     }
 
-    pub(crate) fn set_short_of_memory(&self, is_short: bool) {
+    pub(crate) fn set_memory(&self, memory: Memory) {
         if let Some(coordinator) = &mut self.core.lock().coordinator {
-            coordinator.set_short_of_memory(is_short);
+            coordinator.set_memory(memory);
         }
     }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use walrus_admin_api::overload::{MemoryKind, MemoryUse};
 use walrus_broker::pool::RESERVE_PART;
+use walrus_groups::Memory;
 use walrus_host::process;
 use walrus_quotas::memory::{self, Budget, State};
 use walrus_types::{TimestampMs, planted};
@@ -88,8 +89,15 @@ pub(super) fn enforce(frontend: &Frontend, budget: &Budget) {
     if planted::is("memory-budget-ignored") {
         return;
     }
+    let for_groups = if budget.stops_growth(State::Groups) {
+        Memory::Exhausted
+    } else if budget.rejects(State::Groups) {
+        Memory::Short
+    } else {
+        Memory::Enough
+    };
     for shard in frontend.groups.loaded() {
-        shard.set_short_of_memory(budget.rejects(State::Groups));
+        shard.set_memory(for_groups);
     }
     frontend.sessions.set_short_of_memory(budget.rejects(State::Sessions));
 }

@@ -140,7 +140,9 @@ impl Watch {
         self.began = Instant::now();
 
         let budget = *overload.budget.lock();
-        let has_too_many_producers = budget.rejects(State::Producers);
+        // Forgetting producers that take little would risk duplicates, and would free nothing.
+        let has_too_many_producers =
+            budget.rejects(State::Producers) && budget.is_large(State::Producers);
         let forget_idle_at = if has_too_many_producers { broker.time.retention() } else { None };
         self.of_partitions = memory::of_partitions(&self.frontend, forget_idle_at);
         self.stalled.retain(|(at, _)| at.elapsed() < STALLED_SHOWN);

@@ -26,7 +26,7 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 use walrus_groups::{
     Answer, AppendId, At, Commit, Coordinator, Effect, GroupLimits, Identity, Join, Joined, Leaver,
-    Loader, NewOffset, Outcome, Protocol, Sync, Waiter, records::Record,
+    Loader, Memory, NewOffset, Outcome, Protocol, Sync, Waiter, records::Record,
 };
 use walrus_types::{
     TimestampMs, UptimeMs,
@@ -147,7 +147,12 @@ impl Play {
             "topic" => self.topics.set(words[0], words[1].parse().expect("partitions")),
             "end" => self.end(words, &mut out),
             "wait" => self.wait(words[0].parse().expect("ms")),
-            "memory" => self.coordinator.set_short_of_memory(words[0] == "short"),
+            "memory" => self.coordinator.set_memory(match words[0] {
+                "enough" => Memory::Enough,
+                "short" => Memory::Short,
+                "exhausted" => Memory::Exhausted,
+                other => panic!("unknown memory {other}"),
+            }),
             "bytes" => self.responses.push(self.coordinator.content_bytes().to_string()),
             "expire" => self.coordinator.expire(self.at(), &mut out),
             "gone" => {
