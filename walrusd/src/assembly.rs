@@ -11,8 +11,9 @@ use walrus_broker::{
     lease::Lease,
     partition::{
         follower_events::LeaderEvents,
-        leader_context::{LeaderContext, ScheduledTicks},
+        leader_context::LeaderContext,
         roll::{self, RollWorker},
+        ticks::ScheduledTicks,
     },
     peer::replication_stream::{ReplicationStreams, connections_per_peer},
     replica::{self, PeerSources, Replicas},

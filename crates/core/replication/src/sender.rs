@@ -273,6 +273,13 @@ impl Senders {
         self.peers.iter().filter_map(|peer| peer.next_due(self.high_watermark, &self.limits)).min()
     }
 
+    /// Whether [`Senders::next_tick`] is only for retries, which the caller may delay.
+    #[must_use]
+    pub fn has_only_retries(&self) -> bool {
+        let is_idle = |peer: &Peer| peer.next_due(self.high_watermark, &self.limits).is_none();
+        self.peers.iter().all(|peer| is_idle(peer) || peer.is_retrying())
+    }
+
     /// The time at which `w` replicas, including the leader, had certainly not fenced this leader.
     /// No seal can have finished before, so the lease counts from then (M6).
     #[must_use]

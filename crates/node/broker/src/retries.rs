@@ -9,7 +9,8 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, sleep_until};
 
 /// So all loops of one kind make at most 1,000 attempts in a second.
-const SPACING: Duration = Duration::from_millis(1);
+pub(crate) const SPACING_MS: u64 = 1;
+const SPACING: Duration = Duration::from_millis(SPACING_MS);
 
 /// The retries of one kind. Each kind has its own, so that one failure delays no other recovery.
 #[derive(Debug, Default)]

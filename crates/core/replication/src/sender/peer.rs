@@ -329,6 +329,15 @@ impl Peer {
         }
     }
 
+    /// Whether what is due next repeats something that has been failing for a while.
+    pub(super) const fn is_retrying(&self) -> bool {
+        match self.feed {
+            Feed::Paused(_) => self.pause_ms == PAUSE_MAX_MS,
+            Feed::Asked { .. } => true,
+            Feed::Away | Feed::Tail | Feed::Behind { .. } | Feed::Gone => false,
+        }
+    }
+
     pub(super) fn check(&self, limits: &SenderLimits) {
         let Self { window, unanswered, next, durable, .. } = self;
         let sum: u64 = window.iter().map(|sent| sent.bytes).sum();

@@ -91,6 +91,7 @@ impl Script {
                 senders.refused((member.node, stream), &refusal, *now, &mut out);
             }
             ["due"] => return senders.next_tick().map_or("never".into(), |at| at.0.to_string()),
+            ["retries"] => return senders.has_only_retries().to_string(),
             ["lease"] => {
                 return senders.lease_from(*now).map_or("none".into(), |from| from.0.to_string());
             }
@@ -274,7 +275,9 @@ fn a_replica_that_has_not_applied_the_roll_is_asked_again_a_little_later_each_ti
             ("at 3", "ask n2.5"),
             ("refuse 2.5 busy", ""), // a full disk is a slow replica, not an error (L23)
             ("due", "7"),
+            ("retries", "false"), // the first short pauses are kept
             ("at 9", "ask n2.7"),
+            ("retries", "true"),
             ("ack 2.7 0", "read n2.7 from 0 up to 60"),
             ("read 2.7 2 20", ""),
             ("ack 2.7 2", ""),

@@ -21,6 +21,7 @@ use super::{
     append::Core,
     leader_context::{LeaderContext, SENDER_LIMITS},
     log_limit::LogLimit,
+    ticks::{Tick, TickKind},
 };
 use crate::peer::{
     PeerIdentity,
@@ -32,8 +33,9 @@ pub(super) struct Followers {
     senders: Senders,
     /// Reused buffer, empty between two events.
     effects: Vec<Effect>,
-    /// The next scheduled tick.
+    /// The next scheduled tick of each kind.
     tick_at: Option<UptimeMs>,
+    retry_at: Option<UptimeMs>,
     malformed_warnings: LogLimit,
     read_warnings: LogLimit,
 }
@@ -64,9 +66,17 @@ impl Followers {
             senders,
             effects,
             tick_at: None,
+            retry_at: None,
             malformed_warnings: LogLimit::default(),
             read_warnings: LogLimit::default(),
         })
+    }
+
+    const fn scheduled(&mut self, kind: TickKind) -> &mut Option<UptimeMs> {
+        match kind {
+            TickKind::Punctual => &mut self.tick_at,
+            TickKind::Retry => &mut self.retry_at,
+        }
     }
 
     /// The high watermark moved.
@@ -128,11 +138,9 @@ impl Partition {
     }
 
     /// Runs timeouts that are due.
-    pub(super) fn tick(self: &Arc<Self>, now: UptimeMs) {
+    pub(super) fn tick(self: &Arc<Self>, kind: TickKind, now: UptimeMs) {
         self.with_followers(|followers, _now| {
-            if followers.tick_at.is_some_and(|at| at <= now) {
-                followers.tick_at = None;
-            }
+            followers.scheduled(kind).take_if(|at| *at <= now);
             followers.senders.tick(now, &mut followers.effects);
         });
     }
@@ -361,9 +369,15 @@ impl Partition {
 
     /// Schedules the next timeout of the decider.
     pub(super) fn schedule_tick(self: &Arc<Self>, followers: &mut Followers) {
-        let Some(next) = followers.senders.next_tick() else { return };
-        if followers.tick_at.is_none_or(|at| next < at) && self.context.schedule_tick(next, self) {
-            followers.tick_at = Some(next);
+        let Some(at) = followers.senders.next_tick() else { return };
+        let is_retry = followers.senders.has_only_retries();
+        let kind = if is_retry { TickKind::Retry } else { TickKind::Punctual };
+        let scheduled = followers.scheduled(kind);
+        if scheduled.is_some_and(|scheduled| scheduled <= at) {
+            return;
+        }
+        if self.context.schedule_tick(Tick { at, kind, partition: Arc::downgrade(self) }) {
+            *scheduled = Some(at);
         }
     }
 }

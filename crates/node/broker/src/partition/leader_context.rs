@@ -5,18 +5,18 @@
 //! connected only while all connections to it are open: the first one that ends may be the first
 //! sign of its failure, and one that stays closed stalls its partitions.
 
-use std::{
-    collections::{BTreeMap, HashMap},
-    sync::{Arc, Weak},
-    time::Duration,
-};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use parking_lot::{Mutex, RwLock};
-use tokio::{runtime::Handle, sync::mpsc, task::JoinHandle, time::Instant};
+use tokio::{runtime::Handle, sync::mpsc, time::Instant};
 use walrus_replication::{ReplicaId, SenderLimits, UptimeMs, Writer};
-use walrus_types::{BrokerEpoch, NodeId, TopicPartition, limits};
+use walrus_types::{BrokerEpoch, NodeId, TopicPartition};
 
-use super::{Partition, refused::RefusedBatches, roll_queue::RollQueue};
+use super::{
+    refused::RefusedBatches,
+    roll_queue::RollQueue,
+    ticks::{self, ScheduledTicks, Tick},
+};
 use crate::{clock::Clock, lease::Lease, peer::replication_stream::ReplicationStreams};
 
 /// Unanswered bytes per follower and segment.
@@ -30,8 +30,6 @@ const COMMIT_IDLE_MS: u64 = 3;
 /// A broker that is not connected for this time counts as unreachable. A starting broker connects
 /// sooner, and so does one after a lost connection.
 const UNREACHED_AFTER_MS: u64 = 2_000;
-/// The longest sleep of the timer task; it wakes up for new timers.
-const IDLE: Duration = Duration::from_secs(3600);
 
 pub(super) const SENDER_LIMITS: SenderLimits = SenderLimits {
     window_bytes: WINDOW_BYTES,
@@ -39,9 +37,6 @@ pub(super) const SENDER_LIMITS: SenderLimits = SenderLimits {
     lag_max_ms: LAG_MAX_MS,
     commit_idle_ms: COMMIT_IDLE_MS,
 };
-
-/// When to call [`Partition::tick`], and for which partition.
-type Tick = (UptimeMs, Weak<Partition>);
 
 /// The disk at the other end of each open connection, by broker and connection.
 type OpenConnections = HashMap<(NodeId, usize), ReplicaId>;
@@ -88,10 +83,6 @@ impl Missed {
     }
 }
 
-/// The timer task of the partitions.
-#[derive(Debug)]
-pub struct ScheduledTicks(mpsc::Receiver<Tick>);
-
 impl LeaderContext {
     /// Must be called in a runtime.
     pub fn new(
@@ -101,8 +92,7 @@ impl LeaderContext {
         lease: Arc<Lease>,
         clock: Clock,
     ) -> (Arc<Self>, ScheduledTicks) {
-        // A partition has at most one pending timer, and one earlier one.
-        let (ticks, ordered) = mpsc::channel(2 * limits::PARTITIONS_MAX);
+        let (ticks, scheduled) = ticks::channel();
         let context = Self {
             writer,
             rolls,
@@ -116,7 +106,7 @@ impl LeaderContext {
             lost: RwLock::default(),
             missed: Mutex::default(),
         };
-        (Arc::new(context), ScheduledTicks(ordered))
+        (Arc::new(context), scheduled)
     }
 
     pub(super) fn streams(&self) -> &ReplicationStreams {
@@ -175,41 +165,9 @@ impl LeaderContext {
         self.missed.lock().look(missed, self.clock.uptime())
     }
 
-    /// Schedules a tick of `partition`. Returns false when the queue is full.
-    pub(super) fn schedule_tick(&self, at: UptimeMs, partition: &Arc<Partition>) -> bool {
-        self.ticks.try_send((at, Arc::downgrade(partition))).is_ok()
-    }
-}
-
-impl ScheduledTicks {
-    /// Starts the task, which runs until all partitions are dropped.
-    pub fn spawn(self, clock: Clock) -> JoinHandle<()> {
-        tokio::spawn(self.run(clock))
-    }
-
-    async fn run(mut self, clock: Clock) {
-        let mut due: BTreeMap<(UptimeMs, u64), Weak<Partition>> = BTreeMap::new();
-        let mut number = 0;
-        loop {
-            let now = clock.uptime();
-            while let Some(first) = due.first_entry().filter(|first| first.key().0 <= now) {
-                if let Some(partition) = first.remove().upgrade() {
-                    partition.tick(now);
-                }
-            }
-            let wait =
-                due.first_key_value().map(|((at, _), _)| Duration::from_millis(at.since(now)));
-            tokio::select! {
-                ordered = self.0.recv() => match ordered {
-                    Some((at, partition)) => {
-                        number += 1;
-                        due.insert((at, number), partition);
-                    }
-                    None => return,
-                },
-                () = tokio::time::sleep(wait.unwrap_or(IDLE)) => {}
-            }
-        }
+    /// Returns false when the queue is full.
+    pub(super) fn schedule_tick(&self, tick: Tick) -> bool {
+        self.ticks.try_send(tick).is_ok()
     }
 }
 

@@ -36,6 +36,7 @@ mod roll_queue;
 mod room;
 pub(crate) mod sealed_transactions;
 pub mod served;
+pub mod ticks;
 mod unavailable;
 mod waiters;
 
