@@ -98,7 +98,8 @@ impl Budget {
     /// begins only well beyond the point at which a flood of new state is stopped.
     #[must_use]
     pub fn stops_growth(&self, state: State) -> bool {
-        let is_far_over = self.states[state as usize] >= self.room() + self.total / LEAST_PART;
+        let excess = self.states[state as usize].saturating_sub(self.room());
+        let is_far_over = excess >= self.total / LEAST_PART;
         let is_at_limit = self.measured.is_some_and(|bytes| !may_load(self.total, bytes));
         is_far_over || (is_at_limit && self.is_large(state))
     }
