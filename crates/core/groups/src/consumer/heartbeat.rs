@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use walrus_types::{PartitionIndex, TopicPartition};
 
 use super::{
-    Consumers,
+    Consumers, SMALL_GROUP,
     member::{AWAY, Consumer},
 };
 use crate::{
@@ -16,6 +16,10 @@ use crate::{
     records::{ConsumerValue, Progress},
     requests::{Heartbeat, Identity, Matching, NewOffset},
 };
+
+/// The heartbeat interval while a large group changes. Its members come and go over several targets,
+/// and each of those would otherwise take a whole interval.
+const CHANGING_INTERVAL_MS: u32 = 1_000;
 
 impl Consumers {
     /// ConsumerGroupHeartbeat.
@@ -47,14 +51,26 @@ impl Consumers {
         self.update(id, request.applied_to(&member.value));
         let is_changed = self.step(id, request.has.as_ref(), Some(matching), context);
         let member = &self.members[id];
-        let is_waiting = member.progress() == Progress::Waiting || self.target_epoch != self.epoch;
-        let usual_ms = context.limits.consumer_heartbeat_ms;
         let needs_all = is_changed || request.is_full() || request.epoch != member.epoch;
         Ok(Reconciled {
             epoch: member.epoch,
-            interval_ms: if is_waiting { usual_ms.min(WAITING_INTERVAL_MS) } else { usual_ms },
+            interval_ms: self.interval_ms(member, context),
             assignment: needs_all.then(|| member.assigned.keys().copied().collect()),
         })
+    }
+
+    /// The time until the member's next heartbeat, with which it learns of a new target.
+    fn interval_ms(&self, member: &Consumer, context: &Context<'_>) -> u32 {
+        let usual_ms = context.limits.consumer_heartbeat_ms;
+        if member.progress() == Progress::Waiting || self.target_epoch != self.epoch {
+            return usual_ms.min(WAITING_INTERVAL_MS);
+        }
+        let has_new_target =
+            self.target_at.is_some_and(|at| context.at.now.since(at) < u64::from(usual_ms));
+        if has_new_target && self.members.len() > SMALL_GROUP {
+            return usual_ms.min(CHANGING_INTERVAL_MS);
+        }
+        usual_ms
     }
 
     /// Adds a member unless it is there. A static one takes the place of its former self.

@@ -1,6 +1,8 @@
 //! Groups with the consumer protocol (KIP-848).
 
-use super::play::rule;
+use walrus_groups::GroupLimits;
+
+use super::play::{Play, rule};
 
 /// `a` reads both partitions of `t`, and `b` has just joined.
 const TWO: [(&str, &str); 3] =
@@ -163,4 +165,36 @@ fn an_empty_group_becomes_what_joins_and_other_protocols_are_not_converted() {
         ("wait 3000", "b: 3 range leads 1"),
         ("hb a epoch=0 to=x", "a: NotConsumers"),
     ]);
+}
+
+#[test]
+fn a_node_without_memory_keeps_what_a_group_has_and_gives_it_no_more() {
+    rule(&[
+        ("topic t 2", ""),
+        ("hb a to=t", "a: 1 [t0+t1]"),
+        ("memory exhausted", ""),
+        ("hb b to=t", "b: NoMemory"),
+        ("topic t 3", ""),
+        ("wait 5000", ""),
+        ("hb a has=t0+t1", "a: 1"),
+        ("memory short", ""),
+        ("hb a", "a: 2 [t0+t1+t2]"),
+        ("hb b to=t", "b: 3 []"),
+    ]);
+}
+
+#[test]
+fn members_of_a_large_group_return_sooner_while_it_changes() {
+    for (members, expected) in [(32, "5000"), (33, "1000")] {
+        let mut play = Play::new(GroupLimits::default());
+        play.run("topic t 1");
+        for member in 0..members {
+            play.run(&format!("hb m{member} to=t"));
+        }
+        for (wait, expected) in [("wait 1000", expected), ("wait 5000", "5000")] {
+            play.run(wait);
+            play.run("hb m1");
+            assert_eq!(play.run("interval"), expected, "{members} members, {wait}");
+        }
+    }
 }

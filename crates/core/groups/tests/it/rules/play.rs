@@ -56,6 +56,8 @@ pub(crate) struct Play {
     held: bool,
     now: u64,
     count: u64,
+    /// Of the last response to a heartbeat of the consumer protocol.
+    interval_ms: u32,
     responses: Vec<String>,
 }
 
@@ -109,6 +111,7 @@ impl Play {
             held: false,
             now: 0,
             count: 0,
+            interval_ms: 0,
             responses: Vec::new(),
         }
     }
@@ -154,6 +157,7 @@ impl Play {
                 other => panic!("unknown memory {other}"),
             }),
             "bytes" => self.responses.push(self.coordinator.content_bytes().to_string()),
+            "interval" => self.responses.push(self.interval_ms.to_string()),
             "expire" => self.coordinator.expire(self.at(), &mut out),
             "gone" => {
                 let is_gone = |topic: &str, leader_epoch: i32| {

@@ -92,10 +92,11 @@ impl Play {
         letter: &str,
         result: Result<Reconciled, GroupError>,
     ) -> String {
-        let Reconciled { epoch, assignment, .. } = match result {
+        let Reconciled { epoch, assignment, interval_ms } = match result {
             Ok(reconciled) => reconciled,
             Err(why) => return format!("{why:?}"),
         };
+        self.interval_ms = interval_ms;
         self.clients.get_mut(letter).expect("it sent a request").generation = epoch;
         let name = |partition: &TopicPartition| {
             format!("{}{}", char::from(partition.topic.0.as_bytes()[0]), partition.partition)
