@@ -66,7 +66,7 @@ pub(super) fn aligned(memory: &mut [u8]) -> &mut [u8] {
 }
 
 /// The frames without their lengths, up to the first that is not complete.
-fn whole_frames(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+pub(super) fn whole_frames(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     iter::from_fn(move || {
         let (length, after) = bytes.split_first_chunk::<LENGTH_BYTES>()?;
         let (frame, rest) = after.split_at_checked(u32::from_be_bytes(*length) as usize)?;

@@ -1,5 +1,6 @@
 //! The floor of the benchmarks: a server that only reads a Produce request, writes it, flushes and
-//! responds. It checks nothing, and nothing can be read from it.
+//! responds. Nothing can be read from it. It checks nothing, unless it is the honest floor
+//! (`partitions.rs`).
 //!
 //! Each connection has a thread. Requests that have arrived together are a run, and share a flush.
 //!
@@ -7,6 +8,7 @@
 //! its own write, and responds when it and one of them have flushed.
 
 mod inbox;
+mod partitions;
 mod peers;
 mod protocol;
 #[cfg(test)]
@@ -31,6 +33,7 @@ use bytes::BufMut as _;
 use clap::Args;
 
 use inbox::{Inbox, PAGE_BYTES, Run, aligned};
+use partitions::Partitions;
 use peers::{CONFIRMATION, Lost, Members, Peers};
 
 const FILE_BYTES: u64 = 256 << 20;
@@ -51,21 +54,25 @@ pub struct FloorSettings {
     /// Replicate: the --listen addresses of three floors, this one included, separated by commas
     #[arg(long, value_name = "ADDRESSES", value_delimiter = ',')]
     peers: Vec<SocketAddr>,
+    /// Also check and number the batches, and keep them in this new directory
+    #[arg(long, value_name = "DIRECTORY")]
+    keep: Option<PathBuf>,
 }
 
 /// Serves until the process is ended.
 ///
 /// # Errors
 /// The file or the port cannot be opened, or a peer does not start or is lost.
-pub fn run(FloorSettings { listen, file, peers }: &FloorSettings) -> Result<()> {
+pub fn run(FloorSettings { listen, file, peers, keep }: &FloorSettings) -> Result<()> {
     let members = if peers.is_empty() { None } else { Some(Members::new(*listen, peers)?) };
     // A port that is taken must not leave the file behind.
     let listener =
         TcpListener::bind(listen).with_context(|| format!("cannot listen on {listen}"))?;
     let log = Log::create(file, FILE_BYTES)?;
+    let partitions = keep.as_deref().map(Partitions::create).transpose()?;
     let peers = members.map(Peers::connect).transpose()?;
     writeln!(std::io::stderr(), "listening on {listen}")?;
-    Node { log, peers }.serve(listener)
+    Node { log, peers, partitions }.serve(listener)
 }
 
 /// A file of zeros that is overwritten again and again, past the page cache.
@@ -101,6 +108,8 @@ struct Node {
     log: Log,
     /// `None` for a single node.
     peers: Option<Peers>,
+    /// Only the honest floor has them.
+    partitions: Option<Partitions>,
 }
 
 impl Node {
@@ -149,7 +158,7 @@ impl Node {
         while let Some(run) = inbox.receive(stream)? {
             responses.clear();
             for request in run.frames() {
-                let response = protocol::respond(request, brokers)?;
+                let response = protocol::respond(request, brokers, self.partitions.as_ref())?;
                 responses.put_u32(response.len().try_into()?);
                 responses.extend(response);
             }
@@ -173,6 +182,11 @@ impl Node {
         let mut inbox = Inbox::new(PEER_RUN_BYTES_MAX);
         let mut confirmations = Vec::new();
         while let Some(run) = inbox.receive(stream).context(Lost(peer))? {
+            if let Some(partitions) = &self.partitions {
+                for request in run.frames().flat_map(inbox::whole_frames) {
+                    protocol::respond(request, &[peer], Some(partitions)).context(Lost(peer))?;
+                }
+            }
             self.log.write_and_flush(&run)?;
             confirmations.resize(run.frames().count(), CONFIRMATION);
             stream.write_all(&confirmations).context(Lost(peer))?;

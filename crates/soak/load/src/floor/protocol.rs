@@ -1,9 +1,12 @@
 //! As much of Kafka's protocol as a producer needs.
 
-use std::net::SocketAddr;
+use std::{net::SocketAddr, time::UNIX_EPOCH};
 
 use anyhow::{Context as _, Result, bail};
 use bytes::{Buf as _, BufMut as _};
+use walrus_types::Offset;
+
+use super::partitions::Partitions;
 
 const PARTITIONS_MAX: i32 = 1000;
 
@@ -17,7 +20,11 @@ const VERSIONS: [(i16, i16); 4] =
 const UNSUPPORTED_VERSION: i16 = 35;
 
 /// The response to `request`, without its length.
-pub(super) fn respond(mut request: &[u8], brokers: &[SocketAddr]) -> Result<Vec<u8>> {
+pub(super) fn respond(
+    mut request: &[u8],
+    brokers: &[SocketAddr],
+    partitions: Option<&Partitions>,
+) -> Result<Vec<u8>> {
     let request = &mut request;
     let mut out = Vec::with_capacity(128);
     let key = request.try_get_i16()?;
@@ -35,10 +42,14 @@ pub(super) fn respond(mut request: &[u8], brokers: &[SocketAddr]) -> Result<Vec<
                 out.put_i16(only_version);
             }
         }
-        // No throttle, no error, producer 0, epoch 0.
-        INIT_PRODUCER_ID => out.put_bytes(0, 16),
+        INIT_PRODUCER_ID => {
+            // No throttle and no error. The time is an id that no other producer has; its epoch is 0.
+            out.put_bytes(0, 6);
+            out.put_i64(UNIX_EPOCH.elapsed()?.as_nanos().try_into()?);
+            out.put_i16(0);
+        }
         METADATA => metadata(request, brokers, &mut out)?,
-        PRODUCE => produce(request, &mut out)?,
+        PRODUCE => produce(request, partitions, &mut out)?,
         _ => bail!("the floor does not serve requests with the API key {key}"),
     }
     Ok(out)
@@ -88,16 +99,24 @@ fn metadata(request: &mut &[u8], brokers: &[SocketAddr], out: &mut Vec<u8>) -> R
     Ok(())
 }
 
-fn produce(request: &mut &[u8], out: &mut Vec<u8>) -> Result<()> {
+fn produce(request: &mut &[u8], partitions: Option<&Partitions>, out: &mut Vec<u8>) -> Result<()> {
     let _transaction_acks_timeout = (text(request)?, take(request, 6)?);
     for _ in 0..count(request, out)? {
-        put_text(out, text(request)?)?;
+        let topic = text(request)?;
+        put_text(out, topic)?;
         for _ in 0..count(request, out)? {
-            out.put_i32(request.try_get_i32()?);
+            let index = request.try_get_i32()?;
             let bytes = request.try_get_i32()?;
-            take(request, bytes)?;
-            // No error, and zero for offset, time and log start.
-            out.put_bytes(0, 26);
+            let batch = take(request, bytes)?;
+            let offset = match partitions {
+                Some(partitions) => partitions.append(topic, index, batch)?,
+                None => Offset::ZERO,
+            };
+            out.put_i32(index);
+            // No error, and zero for the time and the log start.
+            out.put_i16(0);
+            out.put_i64(offset.0);
+            out.put_bytes(0, 16);
         }
     }
     out.put_i32(0);

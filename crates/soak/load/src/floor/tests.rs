@@ -34,7 +34,7 @@ fn listener() -> Result<(TcpListener, SocketAddr)> {
 fn start(listener: TcpListener, all: &[SocketAddr], file: &Path) -> Result<JoinHandle<Result<()>>> {
     let log = Log::create(file, RUN_BYTES_MAX as u64)?;
     let peers = Peers::connect(Members::new(listener.local_addr()?, all)?)?;
-    let node = Node { log, peers: Some(peers) };
+    let node = Node { log, peers: Some(peers), partitions: None };
     Ok(thread::spawn(move || node.serve(listener)))
 }
 
@@ -229,7 +229,7 @@ fn metadata_names_every_node_and_spreads_the_leaders_evenly() -> Result<()> {
     let request = [0, 3, 0, 4, 0, 0, 0, 1, 0xff, 0xff, 0, 0, 0, 1, 0, 3, b't', b'-', b'6', 0];
     let all = [9091, 9092, 9093].map(|port: u16| SocketAddr::from(([127, 0, 0, 1], port)));
     for (nodes, expected) in [(1, [0; 6]), (3, [0, 1, 2, 0, 1, 2])] {
-        let response = respond(&request, &all[..nodes])?;
+        let response = respond(&request, &all[..nodes], None)?;
         let mut body = &response[4..];
         let metadata = MetadataResponse::decode(&mut body, 4)?;
         assert!(body.is_empty());
