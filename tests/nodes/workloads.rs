@@ -288,3 +288,24 @@ mod timing {
         Ok(())
     }
 }
+
+#[test]
+fn requests_of_a_fixed_shape_give_each_partition_the_same_records() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
+    let run = |words: &str| -> Result<Vec<u8>> {
+        let output = load(&node)?.args(words.split(' ')).output()?;
+        ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        Ok(output.stdout)
+    };
+    run("create-topic -p 4")?;
+    let sent = run("requests -p 4 --batches 3 --records 5 --requests 8 --producers 2")?;
+    let sent: serde_json::Value = serde_json::from_slice(&sent)?;
+    assert_eq!((&sent["batches"], &sent["records"]), (&48.into(), &240.into()));
+    let read: serde_json::Value = serde_json::from_slice(&run("fetch -p 4 --partition 3")?)?;
+    assert_eq!(read["records"], 60);
+
+    let too_wide = run("requests -p 4 --batches 5").unwrap_err();
+    assert!(too_wide.to_string().contains("leads only 4 partitions"), "{too_wide}");
+    Ok(())
+}

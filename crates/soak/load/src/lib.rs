@@ -4,6 +4,7 @@
 //! | module | what it does |
 //! |---|---|
 //! | [`produce`] | measures throughput and latency of a producer |
+//! | [`requests`] | sends Produce requests of a fixed shape, without a producer's work |
 //! | [`roundtrip`] | measures latency with one record in flight |
 //! | [`pauses`] | records every acknowledgement while the brokers are disturbed |
 //! | [`follow`] | measures pauses of a consumer behind a steady producer |
@@ -31,6 +32,7 @@ pub mod pauses;
 pub mod payload;
 pub mod process;
 pub mod produce;
+pub mod requests;
 pub mod retry;
 pub mod roundtrip;
 pub mod spread;

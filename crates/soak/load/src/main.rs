@@ -26,6 +26,7 @@ use walrus_load::groups::idle::{self, IdleGroupsSettings};
 use walrus_load::groups::rebalance::{self, RebalanceSettings};
 use walrus_load::pauses::{self, PausesSettings};
 use walrus_load::produce::{self, ProduceSettings};
+use walrus_load::requests::{self, RequestsSettings};
 use walrus_load::roundtrip::{self, RoundtripSettings};
 use walrus_load::topic::{self, Topics};
 use walrus_load::verify::{History, VerifyProducer, VerifySettings, read_back};
@@ -62,6 +63,9 @@ flushed. All three end when one does.
 Example: one node
   walrus-load floor --listen 127.0.0.1:9091 --file floor.log
 
+Example: the honest floor, which also checks, numbers and keeps the batches
+  walrus-load floor --listen 127.0.0.1:9091 --file floor.log --keep partitions
+
 Example: three nodes
   for port in 9091 9092 9093; do
     walrus-load floor --listen 127.0.0.1:$port --file floor-$port.log \\
@@ -92,6 +96,9 @@ enum Command {
     DeleteTopic(Topics),
     /// Measure throughput and latency of a producer
     Produce(Box<ProduceSettings>),
+    /// Send Produce requests of a fixed shape, with a client that costs almost nothing
+    #[command(after_help = "Example:\n  walrus-load requests -t load -p 1000 --batches 50 -s 100")]
+    Requests(RequestsSettings),
     /// Measure the latency of a producer with one record in flight
     Roundtrip(RoundtripSettings),
     /// Record the time of every acknowledgement until standard input ends
@@ -193,6 +200,11 @@ fn main() -> Result<ExitCode> {
         Command::DeleteTopic(topics) => topic::delete(&cli.cluster, &topics)?,
         Command::Produce(settings) => {
             let mut report = produce::run(&cli.cluster, &settings)?;
+            report.latency = keep(report.latency);
+            output.write(&report)?;
+        }
+        Command::Requests(settings) => {
+            let mut report = requests::run(&cli.cluster, &settings)?;
             report.latency = keep(report.latency);
             output.write(&report)?;
         }

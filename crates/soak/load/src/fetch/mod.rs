@@ -107,7 +107,7 @@ async fn open_readers(bootstrap: &str, settings: &FetchSettings) -> Result<Vec<R
     Ok(readers)
 }
 
-async fn connect_to_any(bootstrap: &str) -> Result<Link> {
+pub(crate) async fn connect_to_any(bootstrap: &str) -> Result<Link> {
     let mut failures = Vec::new();
     for address in bootstrap.split(',') {
         match Link::connect(address).await {
@@ -119,7 +119,7 @@ async fn connect_to_any(bootstrap: &str) -> Result<Link> {
 }
 
 /// The partitions by the address of their leader.
-async fn by_leader(
+pub(crate) async fn by_leader(
     link: &mut Link,
     topic: &TopicName,
     partitions: &BTreeSet<i32>,
