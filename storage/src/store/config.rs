@@ -12,12 +12,13 @@ pub struct StoreConfig {
     pub tail_bytes_max: u64,
     /// Batches are written to their segments' files when this many bytes wait. At least 4 KiB.
     pub flush_bytes: u64,
-    /// Batches are written at the latest after this time. 1 ..= 60,000.
+    /// Batches are written after this time. 1 ..= 60,000. A store that gets more than 100 batches a
+    /// second may wait longer: 10 ms for each segment with batches, and at most 30 s.
     pub flush_age_ms: u32,
-    /// Segment files are flushed, and the write-ahead log released, after this many written bytes.
-    /// At most a quarter of the write-ahead log.
+    /// Segment files are flushed, and the write-ahead log released, after this many bytes were
+    /// written to either. At most a quarter of the write-ahead log.
     pub checkpoint_bytes: u64,
-    /// Segment files are flushed at the latest after this time. 1 ..= 600,000.
+    /// Segment files are flushed after this time, or with batches that wait longer. 1 ..= 600,000.
     pub checkpoint_age_ms: u32,
     /// The number of segment files that stay open. At least 4. During a checkpoint three times as
     /// many may be open.

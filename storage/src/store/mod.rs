@@ -44,6 +44,7 @@ mod removal;
 mod remove;
 pub(crate) mod reserve;
 mod retained;
+mod schedule;
 pub mod segment;
 mod several;
 pub(crate) mod shared;

@@ -124,7 +124,8 @@ fn open_with<D>(
         .map_err(failed("migrating the kept files in", dir))?;
     let (controls, must_save) =
         Controls::recovered(std::mem::take(&mut finished.controls), wal_opened.next);
-    let progress = Progress::new(config.flush_bytes, finished.last);
+    let wake_bytes = config.flush_bytes.min(config.tail_bytes_max / 2);
+    let progress = Progress::new(wake_bytes, finished.last);
     let direct = Arc::new(DirectQueue::new(wal.clone(), finished.last_removal));
     let shared = Arc::new(Shared::new(Parts {
         disk,

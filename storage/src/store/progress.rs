@@ -1,7 +1,7 @@
 //! Counts what is durable in the WAL and not written yet, and wakes the background writer.
 //!
 //! The WAL's thread calls this for every entry, so the common case is two atomic additions. The
-//! writer wakes when there is enough to write, or when its inbox gets its first item.
+//! writer wakes when there is enough to write, or for the first segment that waits.
 
 use std::{
     path::PathBuf,
@@ -21,7 +21,8 @@ use crate::wal::Lsn;
 /// The state that the WAL's thread, the writer and the store's users share.
 #[derive(Debug)]
 pub(crate) struct Progress {
-    flush_bytes: u64,
+    /// The writer is woken each time that this many more bytes wait.
+    wake_bytes: u64,
     /// All entries in groups below this one were reported as durable.
     durable: AtomicU64,
     /// The bytes that are durable in the WAL and not in their segment files.
@@ -35,6 +36,8 @@ struct Inbox {
     dirty: Vec<Arc<Segment>>,
     loaded: Vec<SegmentId>,
     dirs: Vec<PathBuf>,
+    /// The writer has a time for its next pass, so further segments need not wake it.
+    is_pass_planned: bool,
     /// The writer should check its work now.
     nudged: bool,
     /// The writer should write everything now.
@@ -57,9 +60,9 @@ pub(crate) struct NewWork {
 }
 
 impl Progress {
-    pub(crate) fn new(flush_bytes: u64, durable: Lsn) -> Self {
+    pub(crate) fn new(wake_bytes: u64, durable: Lsn) -> Self {
         Self {
-            flush_bytes,
+            wake_bytes,
             durable: AtomicU64::new(durable.0),
             durable_bytes: AtomicU64::new(0),
             inbox: Mutex::default(),
@@ -83,8 +86,7 @@ impl Progress {
 
     pub(crate) fn add_durable(&self, bytes: u64) {
         let before = self.durable_bytes.fetch_add(bytes, Ordering::Relaxed);
-        // Wakes the writer once for each `flush_bytes`.
-        if before / self.flush_bytes != (before + bytes) / self.flush_bytes {
+        if before / self.wake_bytes != (before + bytes) / self.wake_bytes {
             self.nudge();
         }
     }
@@ -98,7 +100,7 @@ impl Progress {
     pub(crate) fn dirty(&self, segment: Arc<Segment>) {
         let mut inbox = self.inbox.lock();
         inbox.dirty.push(segment);
-        if inbox.dirty.len() == 1 {
+        if inbox.dirty.len() == 1 && !inbox.is_pass_planned {
             self.wake.notify_all();
         }
     }
@@ -139,10 +141,12 @@ impl Progress {
     }
 
     /// Takes the new work; waits up to `patience` until there is some.
-    pub(crate) fn wait_for_work(&self, patience: Duration) -> NewWork {
+    pub(crate) fn wait_for_work(&self, patience: Duration, is_pass_planned: bool) -> NewWork {
         let mut inbox = self.inbox.lock();
+        inbox.is_pass_planned = is_pass_planned;
         let quiet = |inbox: &mut Inbox| {
-            inbox.dirty.is_empty() && inbox.dirs.is_empty() && !inbox.nudged && !inbox.stop
+            let needs_pass = !is_pass_planned && !inbox.dirty.is_empty();
+            !needs_pass && inbox.dirs.is_empty() && !inbox.nudged && !inbox.stop
         };
         if !patience.is_zero() {
             // After the time-out there is no new work.

@@ -1,4 +1,4 @@
-//! The store's threads: the background writer with its schedule, the one that waits for its
+//! The store's threads: the background writer, the one that waits for its
 //! flushes, and the one for direct writes.
 
 use std::{
@@ -15,6 +15,7 @@ use std::{
 use super::{
     direct::DirectWriter,
     reserve::{DiskSpace, RoomChange},
+    schedule::Schedule,
     segment::StoreFailed,
     shared::Shared,
     writer::{Checkpoint, Flush, Writer},
@@ -62,17 +63,13 @@ impl Threads {
             let _stop = StopOnPanic(Arc::clone(&shared));
             flush_checkpoints(&shared, &checkpoints, &done);
         })?;
-        let schedule = Schedule {
-            flushing,
-            to_flusher,
-            waiting_since: None,
-            unsynced_since: None,
-            swept: Instant::now(),
-        };
+        let began = Instant::now();
+        let schedule = Schedule::new(writer.shared().config);
+        let writing = WriterLoop { flushing, to_flusher, schedule, began, swept: began };
         let shared = Arc::clone(writer.shared());
         let writer = thread::Builder::new().name("walrus-write".into()).spawn(move || {
             let _stop = StopOnPanic(Arc::clone(writer.shared()));
-            schedule.run(writer)
+            writing.run(writer)
         })?;
         Ok(Self { writer, flusher, direct, shared })
     }
@@ -114,23 +111,21 @@ fn flush_checkpoints(shared: &Shared, checkpoints: &Receiver<Checkpoint>, flushi
     }
 }
 
-/// The schedule of the writer's thread.
-struct Schedule {
+/// The writer's thread, which carries out the schedule.
+struct WriterLoop {
     /// A checkpoint is being flushed.
     flushing: Arc<AtomicBool>,
     to_flusher: SyncSender<Checkpoint>,
-    /// The time since when a segment waits to be written.
-    waiting_since: Option<Instant>,
-    /// The time since when a written file waits to be flushed.
-    unsynced_since: Option<Instant>,
+    schedule: Schedule,
+    began: Instant,
     swept: Instant,
 }
 
-impl Schedule {
+impl WriterLoop {
     fn run(mut self, mut writer: Writer) -> Writer {
         loop {
             let patience = self.patience(&writer);
-            let work = writer.shared().progress.wait_for_work(patience);
+            let work = writer.shared().progress.wait_for_work(patience, writer.has_list());
             let stop = work.stop;
             let flush = work.flush;
             writer.take(work);
@@ -146,51 +141,31 @@ impl Schedule {
     }
 
     /// The time until the next task is due.
-    fn patience(&self, writer: &Writer) -> Duration {
-        let config = &writer.shared().config;
-        let left = |since: Option<Instant>, age: Duration| {
-            since.map(|since| age.saturating_sub(since.elapsed()))
-        };
-        let flush = left(self.waiting_since, millis(config.flush_age_ms));
-        let flushing = self.flushing.load(Ordering::Acquire);
-        let checkpoint = if flushing {
-            None
-        } else {
-            left(self.unsynced_since, millis(config.checkpoint_age_ms))
-        };
+    fn patience(&mut self, writer: &Writer) -> Duration {
+        self.observe(writer);
+        let scheduled = self.schedule.patience(self.flushing.load(Ordering::Acquire));
         let sweep = writer.holds_memory().then(|| SWEEP_EVERY.saturating_sub(self.swept.elapsed()));
         let is_full = writer.shared().reserve.is_used_up();
         let free = if is_full { FULL_EVERY } else { FREE_EVERY };
-        let due = [flush, checkpoint, sweep].into_iter().flatten();
+        let due = [scheduled, sweep].into_iter().flatten();
         // A short wait collects more work than none.
         due.fold(free, Duration::min).max(Duration::from_millis(1))
     }
 
     fn work(&mut self, writer: &mut Writer) -> Result<(), StoreFailed> {
         let shared = Arc::clone(writer.shared());
-        let config = &shared.config;
-        self.note(writer);
-        let aged = |since: Option<Instant>, ms| since.is_some_and(|at| at.elapsed() >= millis(ms));
-        let waiting = shared.progress.durable_bytes();
-        if aged(self.waiting_since, config.flush_age_ms) || waiting >= config.tail_bytes_max / 2 {
-            writer.flush(Flush::All)?;
-            self.waiting_since = None;
-        } else if waiting >= config.flush_bytes {
-            writer.flush(Flush::Large)?;
+        self.observe(writer);
+        if let Some(which) = self.schedule.take_pass() {
+            writer.flush(which)?;
+            self.observe(writer);
         }
-        self.note(writer);
-        if self.unsynced_since.is_none() && shared.wal.erasure_waits() {
-            // A quiet store would write no further group, and take no checkpoint.
+        if shared.wal.erasure_waits() && self.schedule.want_checkpoint() {
+            // A quiet store would write no further group.
             shared.advance_wal();
-            self.unsynced_since = Some(Instant::now());
         }
         refresh_reserve(&shared);
-        let due =
-            writer.is_checkpoint_full() || aged(self.unsynced_since, config.checkpoint_age_ms);
-        if due && !self.flushing.load(Ordering::Acquire) {
+        if !self.flushing.load(Ordering::Acquire) && self.schedule.take_checkpoint() {
             let checkpoint = writer.begin_checkpoint()?;
-            self.waiting_since = None;
-            self.unsynced_since = None;
             let is_flushing = self.flushing.swap(true, Ordering::AcqRel);
             assert!(!is_flushing, "one checkpoint is flushed at a time");
             if self.to_flusher.send(checkpoint).is_err() {
@@ -205,15 +180,8 @@ impl Schedule {
         Ok(())
     }
 
-    fn note(&mut self, writer: &Writer) {
-        if !writer.has_list() {
-            self.waiting_since = None;
-        } else if self.waiting_since.is_none() {
-            self.waiting_since = Some(Instant::now());
-        }
-        if writer.has_unsynced() && self.unsynced_since.is_none() {
-            self.unsynced_since = Some(Instant::now());
-        }
+    fn observe(&mut self, writer: &Writer) {
+        self.schedule.observe(writer.backlog(), self.began.elapsed());
     }
 }
 
@@ -242,10 +210,6 @@ pub(super) fn refresh_reserve(shared: &Shared) {
         }
         None => {}
     }
-}
-
-fn millis(ms: u32) -> Duration {
-    Duration::from_millis(u64::from(ms))
 }
 
 #[cfg(test)]

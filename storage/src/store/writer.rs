@@ -3,8 +3,8 @@
 //!
 //! A checkpoint notes how far the WAL is durable, writes everything up to there, flushes the
 //! written files, and releases the WAL below the noted group. One thread writes, a second one waits
-//! for the flush, so that writing continues and the hot tail stays small. `thread.rs` decides when. A
-//! failed write or flush is final.
+//! for the flush, so that writing continues and the hot tail stays small. `schedule.rs` decides when.
+//! A failed write or flush is final.
 
 use std::{
     collections::VecDeque,
@@ -20,6 +20,7 @@ use walrus_types::SegmentId;
 use super::{
     pages::PageWriter,
     progress::NewWork,
+    schedule::Backlog,
     segment::{
         IndexWhen, Piece, Segment, StoreFailed, Swept,
         path::{self, FileKind},
@@ -136,16 +137,19 @@ impl Writer {
         !self.list.is_empty()
     }
 
-    /// Whether a checkpoint has something to make durable: files, directories, control records or ends.
-    pub(super) fn has_unsynced(&self) -> bool {
-        let Shared { controls, ends, .. } = &*self.shared;
-        !self.unsynced.is_empty() || controls.has_changed() || ends.has_changed()
-    }
-
-    /// Whether a checkpoint is due because of the written bytes or files.
-    pub(super) fn is_checkpoint_full(&self) -> bool {
-        let config = &self.shared.config;
-        self.written >= config.checkpoint_bytes || self.unsynced.files() >= config.open_files_max
+    pub(super) fn backlog(&self) -> Backlog {
+        let Shared { config, controls, ends, progress, wal, .. } = &*self.shared;
+        let logged = wal.stats();
+        Backlog {
+            segments: self.list.len(),
+            bytes: progress.durable_bytes(),
+            has_unsynced: !self.unsynced.is_empty() || controls.has_changed() || ends.has_changed(),
+            is_checkpoint_full: self.written >= config.checkpoint_bytes
+                || self.unsynced.files() >= config.open_files_max,
+            erasure_waits: wal.erasure_waits(),
+            logged_entries: logged.entries,
+            logged_bytes: logged.bytes,
+        }
     }
 
     pub(super) fn holds_memory(&self) -> bool {
@@ -397,7 +401,7 @@ impl Writer {
 
     /// Writes everything that the WAL has reported as durable.
     pub(super) fn flush_all(&mut self) -> Result<(), StoreFailed> {
-        let work = self.shared.progress.wait_for_work(Duration::ZERO);
+        let work = self.shared.progress.wait_for_work(Duration::ZERO, true);
         self.take(work);
         self.flush(Flush::All)
     }

@@ -351,14 +351,17 @@ pub fn store_settings(config: &StorageConfig) -> StoreConfig {
     let ring = config.wal_ring();
     let wal = WalConfig { file_bytes: ring.file_bytes, files: ring.files, ..WalConfig::default() };
     let others = StoreConfig::default();
+    // A checkpoint writes all that waits, so earlier ones would leave a large hot tail unused. A small
+    // write-ahead log must be released sooner.
+    let ring_bytes = ring.file_bytes * u64::from(ring.files);
+    let checkpoint_bytes = others.checkpoint_bytes.max(config.hot_tail_bytes).min(ring_bytes / 4);
     StoreConfig {
         wal,
         tail_bytes_max: config.hot_tail_bytes,
         open_files_max: usize::try_from(config.open_files_max).unwrap_or(usize::MAX),
         past_cache_bytes_per_s: config.past_cache_bytes_per_s,
         reserve_bytes: config.disk_reserve_bytes,
-        // A small write-ahead log must be freed sooner.
-        checkpoint_bytes: others.checkpoint_bytes.min(ring.file_bytes * u64::from(ring.files) / 4),
+        checkpoint_bytes,
         ..others
     }
 }
