@@ -80,6 +80,11 @@ pub fn raise_open_files() -> Option<u64> {
     }
 }
 
+/// The limit that [`raise_open_files`] reaches; `None` if the system names none.
+pub fn open_files_limit() -> Option<u64> {
+    if simulated().is_some() { None } else { getrlimit(Resource::Nofile).maximum }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

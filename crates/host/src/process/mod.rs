@@ -8,7 +8,7 @@ mod pressure;
 mod signals;
 mod surroundings;
 
-pub use facts::{ProcessFacts, raise_open_files};
+pub use facts::{ProcessFacts, open_files_limit, raise_open_files};
 pub use pressure::{CpuPeriods, CpuQuota, anonymous_bytes, cpu_quota, cpu_time};
 pub use signals::{Hangup, Signal, hangup};
 pub use surroundings::{

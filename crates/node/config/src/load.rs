@@ -195,10 +195,10 @@ impl Config {
 
     /// Raises the settings that are not configured to what suits `machine`.
     ///
-    /// The write-ahead log and the distance between checkpoints stay as they are, because they
-    /// limit what a start after a crash replays.
+    /// The write-ahead log stays as it is, because it limits what a start after a crash replays.
     fn raise_defaults(&mut self, machine: Machine) {
         self.raise("storage.hot-tail-bytes", machine.hot_tail_bytes(self.storage.wal_ring_bytes));
+        self.raise("storage.open-files-max", machine.open_files_max(self.client.connections_max));
         self.raise("compaction.threads", machine.compaction_threads().into());
     }
 

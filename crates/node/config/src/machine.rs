@@ -18,6 +18,13 @@ const WAL_PARTS: u64 = 4;
 /// The greatest default of the hot tail.
 const HOT_TAIL_BYTES_MAX: u64 = 1024 * MIB;
 
+/// The kernel keeps about 2 KiB for an open file, and counts that against a memory limit.
+const MEMORY_PER_OPEN_FILE: u64 = 256 << 10;
+/// During a checkpoint three times the setting may be open, and a fourth part is for other files.
+const OPEN_FILES_PARTS: u64 = 4;
+/// The greatest default. The store checks every few seconds that each open file still has its name.
+const OPEN_FILES_MAX: u64 = 8_192;
+
 /// Compaction leaves the other cores to clients.
 const CORES_PER_COMPACTION_THREAD: u32 = 8;
 /// The greatest default. Each further thread leaves all of them less memory for keys.
@@ -31,6 +38,7 @@ pub(super) struct Machine {
     pub(super) physical_memory: Option<u64>,
     /// The limit of the container or systemd unit, in bytes.
     pub(super) memory_limit: Option<u64>,
+    pub(super) open_files_limit: Option<u64>,
 }
 
 impl Machine {
@@ -39,14 +47,29 @@ impl Machine {
             cores: u32::try_from(process::cores()).unwrap_or(u32::MAX),
             physical_memory: process::physical_memory(),
             memory_limit,
+            open_files_limit: process::open_files_limit(),
         }
+    }
+
+    fn memory(self) -> Option<u64> {
+        Some(self.physical_memory?.min(self.memory_limit.unwrap_or(u64::MAX)))
+    }
+
+    /// The default of `storage.open-files-max`. With more active partitions than that, the background
+    /// writer has to flush files before it can open the next.
+    pub(super) fn open_files_max(self, connections_max: u32) -> u64 {
+        let least = u64::from(StorageConfig::default().open_files_max);
+        let (Some(memory), Some(limit)) = (self.memory(), self.open_files_limit) else {
+            return least;
+        };
+        let for_limit = limit.saturating_sub(connections_max.into()) / OPEN_FILES_PARTS;
+        for_limit.min(memory / MEMORY_PER_OPEN_FILE).clamp(least, OPEN_FILES_MAX)
     }
 
     /// The default of `storage.hot-tail-bytes`, in whole MiB.
     pub(super) fn hot_tail_bytes(self, wal_ring_bytes: u64) -> u64 {
         let least = StorageConfig::default().hot_tail_bytes;
-        let Some(physical_memory) = self.physical_memory else { return least };
-        let memory = physical_memory.min(self.memory_limit.unwrap_or(u64::MAX));
+        let Some(memory) = self.memory() else { return least };
         let for_cores = u64::from(self.cores) * HOT_TAIL_BYTES_PER_CORE;
         let bytes = for_cores.min(memory / MEMORY_PARTS).min(wal_ring_bytes / WAL_PARTS);
         (bytes / MIB * MIB).clamp(least, HOT_TAIL_BYTES_MAX)
@@ -69,8 +92,12 @@ mod tests {
 
     const GIB: u64 = 1 << 30;
     const SMALL: Machine = Machine { cores: 2, ..LARGE };
-    const LARGE: Machine =
-        Machine { cores: 32, physical_memory: Some(128 * GIB), memory_limit: None };
+    const LARGE: Machine = Machine {
+        cores: 32,
+        physical_memory: Some(128 * GIB),
+        memory_limit: None,
+        open_files_limit: Some(1 << 20),
+    };
 
     fn loaded(machine: Machine, file: &str) -> Config {
         let folder = tempfile::tempdir().unwrap();
@@ -112,6 +139,23 @@ mod tests {
             let config = loaded(machine, file);
             assert_eq!(config.storage.hot_tail_bytes, expected_mib * MIB, "{machine:?} {file}");
             assert_eq!(config.source("storage.hot-tail-bytes").kind(), source);
+        }
+    }
+
+    #[test]
+    fn open_files_grow_only_as_far_as_the_memory_and_the_limit_of_the_process_allow() {
+        for (machine, file, expected) in [
+            (LARGE, "", 8_192),
+            (Machine { memory_limit: Some(256 * MIB), ..LARGE }, "", 1_024),
+            (Machine { open_files_limit: Some(20_000), ..LARGE }, "", 2_500),
+            (Machine { open_files_limit: Some(1_024), ..LARGE }, "", 512),
+            (LARGE, "storage:\n  open-files-max: 64\n", 64),
+        ] {
+            assert_eq!(
+                loaded(machine, file).storage.open_files_max,
+                expected,
+                "{machine:?} {file}"
+            );
         }
     }
 

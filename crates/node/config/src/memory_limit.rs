@@ -128,7 +128,12 @@ mod tests {
         let path = folder.path().join("w.yaml");
         fs::write(&path, file).unwrap();
         let flags = Flags { config: Some(path), ..Flags::default() };
-        let machine = Machine { cores: 2, physical_memory: None, memory_limit: Some(limit * MIB) };
+        let machine = Machine {
+            cores: 2,
+            physical_memory: None,
+            open_files_limit: None,
+            memory_limit: Some(limit * MIB),
+        };
         Config::load_on(machine, &flags, &BTreeMap::new()).unwrap()
     }
 
@@ -163,7 +168,12 @@ mod tests {
 
     #[test]
     fn the_setting_lowers_the_memory_limit_but_never_raises_it() {
-        let machine = Machine { cores: 2, physical_memory: None, memory_limit: Some(512 * MIB) };
+        let machine = Machine {
+            cores: 2,
+            physical_memory: None,
+            open_files_limit: None,
+            memory_limit: Some(512 * MIB),
+        };
         for (given, budget_mib) in [("256MiB", 256), ("1GiB", 512), ("0", 512)] {
             let env = BTreeMap::from([("WALRUS_MEMORY_LIMIT_BYTES".into(), given.into())]);
             let config = Config::load_on(machine, &Flags::default(), &env).unwrap();

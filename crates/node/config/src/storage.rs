@@ -172,8 +172,8 @@ impl Section for StorageConfig {
             Setting::new(
                 "storage.open-files-max",
                 "Segment files that are open at once",
-                "Three times as many may be open while files are flushed. Raise it if consumers read \
-                 many old segments at once.",
+                "The default is larger on a large machine. Three times as many may be open while \
+                 files are flushed. Raise it if more partitions are written or read at once.",
                 whole(open_files_max, 16..=1_000_000),
             ),
             Setting::new(
