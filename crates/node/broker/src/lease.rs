@@ -120,9 +120,13 @@ impl Lease {
         now.since(UptimeMs(self.extended_ms.load(Ordering::Relaxed)))
     }
 
-    pub fn may_append(&self, partition: &PartitionLease, now: UptimeMs) -> bool {
+    /// Whether heartbeats alone give the lease, and so for all partitions.
+    pub fn covers_all(&self, now: UptimeMs) -> bool {
         now.0 < self.all_append_until_ms.load(Ordering::Acquire)
-            || self.node.lock().may_append(partition, now)
+    }
+
+    pub fn may_append(&self, partition: &PartitionLease, now: UptimeMs) -> bool {
+        self.covers_all(now) || self.node.lock().may_append(partition, now)
     }
 
     /// Whether the leader of `partition` may answer reads without asking its followers.

@@ -63,7 +63,7 @@ pub mod tasks;
 pub mod topic_config;
 mod wait;
 mod waiting_events;
-mod watchers;
+pub mod watchers;
 
 pub use broker::{Broker, HeldCursors, Identity, Parts, ServesClients, TopicView};
 pub use internal_topics::{GROUPS_TOPIC, INTERNAL_TOPICS, TRANSACTIONS_TOPIC};

@@ -40,7 +40,7 @@ use super::{
     unavailable::Unavailable,
     waiters::{Ack, AckQueue},
 };
-use crate::watchers::Watchers;
+use crate::watchers::{Watcher, Watchers};
 
 /// A partition that this broker leads.
 #[derive(Debug)]
@@ -439,7 +439,7 @@ impl Partition {
 
     /// Notifies `watcher` when the high watermark moves. Returns false when it is already past
     /// `from`.
-    pub fn watch(&self, from: Offset, watcher: &Arc<Notify>) -> bool {
+    pub fn watch(&self, from: Offset, watcher: &Arc<impl Watcher>) -> bool {
         let mut core = self.core.lock();
         if core.closed.is_some() || core.leader.cursors().high_watermark() > from {
             return false;

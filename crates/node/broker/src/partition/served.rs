@@ -6,10 +6,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use tokio::{
-    sync::Notify,
-    time::{Instant, sleep},
-};
+use tokio::time::{Instant, sleep};
 use walrus_metadata::{Chain, Metadata};
 use walrus_replication::{Aborted, ReplicaId};
 use walrus_types::{NodeId, Offset, PartitionIndex, TopicPartition};
@@ -18,6 +15,7 @@ use super::{EpochDeadline, Marks, Partition, contact::is_cut_off, registry::Unav
 use crate::{
     broker::{Broker, TopicView},
     replica::Follower,
+    watchers::Watcher,
 };
 
 /// The pause before a follower that is not ready is looked at again.
@@ -124,7 +122,7 @@ impl Served {
     }
 
     /// Notifies `watcher` when records past `from` are committed. Returns false when there are some.
-    pub fn watch(&self, from: Offset, watcher: &Arc<Notify>) -> bool {
+    pub fn watch(&self, from: Offset, watcher: &Arc<impl Watcher>) -> bool {
         match self {
             Self::Leader(partition) => partition.watch(from, watcher),
             Self::Follower(follower) => follower.watch(from, watcher),

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use tokio::sync::Notify;
 use walrus_replication::{ReplicaSegment, Transactions};
 use walrus_types::{Offset, TopicPartition};
 
 use super::{Replicas, segment::Replica};
+use crate::watchers::Watcher;
 
 /// The open segment of a partition on one of its followers. It serves only what the leader has
 /// reported as committed and what is on this disk.
@@ -39,7 +39,7 @@ impl Follower {
 
     /// Notifies `watcher` when more can be read or the segment ends. Returns false when that is so
     /// already.
-    pub fn watch(&self, from: Offset, watcher: &Arc<Notify>) -> bool {
+    pub fn watch(&self, from: Offset, watcher: &Arc<impl Watcher>) -> bool {
         self.0.watch(from, watcher)
     }
 }

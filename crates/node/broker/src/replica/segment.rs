@@ -26,7 +26,7 @@ use crate::{
         append::{AnswerMessage, AppendAnswer},
         server::ReplySender,
     },
-    watchers::Watchers,
+    watchers::{Watcher, Watchers},
 };
 
 /// An open segment.
@@ -155,7 +155,7 @@ impl Replica {
 
     /// Notifies `watcher` at the next change. Returns false if more than `from` can be read already,
     /// or if another segment follows.
-    pub(super) fn watch(&self, from: Offset, watcher: &Arc<Notify>) -> bool {
+    pub(super) fn watch(&self, from: Offset, watcher: &Arc<impl Watcher>) -> bool {
         let mut core = self.core.lock();
         let waits = !core.is_closed
             && core.decider.sealed_end().is_none()
