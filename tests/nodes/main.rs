@@ -21,6 +21,7 @@ mod deleted_records;
 mod diagnosis;
 mod faults;
 mod fenced;
+mod fetch_sessions;
 mod follower_reads;
 mod full_disk;
 mod groups;

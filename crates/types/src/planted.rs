@@ -91,6 +91,10 @@ pub const OF_DAMAGED_FILES: [(&str, &str); 28] = [
     ("witness-forgets", "a node does not save what it knows of the drives of the others"),
 ];
 
+/// Bugs in what saves work on idle partitions.
+const OF_SCALE: [(&str, &str); 1] =
+    [("wake-up-lost", "a partition with new records does not wake its fetch session")];
+
 /// Bugs that only slow or overloaded machines show.
 const OF_OVERLOAD: [(&str, &str); 6] = [
     ("late-answers-dropped", "the answer to a heartbeat of Raft counts only within 100 ms"),
@@ -102,8 +106,8 @@ const OF_OVERLOAD: [(&str, &str); 6] = [
 ];
 
 /// The planted bugs that `walrus-simulation planted` must find, in groups, each with its effect.
-pub const OF_SIMULATION: [&[(&str, &str)]; 5] =
-    [&ONCE_REAL, &OF_NODES, &OF_COMPONENTS, &OF_DAMAGED_FILES, &OF_OVERLOAD];
+pub const OF_SIMULATION: [&[(&str, &str)]; 6] =
+    [&ONCE_REAL, &OF_NODES, &OF_COMPONENTS, &OF_DAMAGED_FILES, &OF_SCALE, &OF_OVERLOAD];
 
 /// `WALRUS_PLANTED` names a bug that nodes cannot have.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

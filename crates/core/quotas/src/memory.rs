@@ -29,7 +29,7 @@ pub const OFFSET_BYTES: u64 = 200;
 pub const PRODUCER_BYTES: u64 = 200;
 pub const TRANSACTIONAL_ID_BYTES: u64 = 500;
 /// A partition in a fetch session.
-pub const SESSION_PARTITION_BYTES: u64 = 200;
+pub const SESSION_PARTITION_BYTES: u64 = 400;
 /// A partition of a Fetch that waits for records.
 pub const WAITING_PARTITION_BYTES: u64 = 500;
 /// One value of the metrics that a client has pushed.

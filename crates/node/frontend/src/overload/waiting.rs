@@ -15,8 +15,8 @@ const FEW_PARTITIONS: usize = 8;
 pub(crate) struct WaitingFetches {
     partitions: AtomicUsize,
     partitions_max: u32,
-    /// Has a permit for each partition that may be read for the first time now.
-    first_reads: Semaphore,
+    /// Has a permit for each partition that may be read now.
+    reads: Semaphore,
 }
 
 /// The permission of one Fetch to wait, which ends on drop.
@@ -30,8 +30,8 @@ impl WaitingFetches {
     pub(super) fn new(budget_bytes: u64) -> Self {
         let partitions_max = budget_bytes / BUDGET_PART / WAITING_PARTITION_BYTES;
         let partitions_max = u32::try_from(partitions_max).unwrap_or(u32::MAX);
-        let first_reads = Semaphore::new(partitions_max as usize);
-        Self { partitions: AtomicUsize::new(0), partitions_max, first_reads }
+        let reads = Semaphore::new(partitions_max as usize);
+        Self { partitions: AtomicUsize::new(0), partitions_max, reads }
     }
 
     /// Waits until the node has memory to read this number of partitions. Few need no permit.
@@ -40,7 +40,7 @@ impl WaitingFetches {
             return None;
         }
         let permits = u32::try_from(partitions).unwrap_or(u32::MAX).min(self.partitions_max);
-        Some(self.first_reads.acquire_many(permits).await.expect("nobody closes the semaphore"))
+        Some(self.reads.acquire_many(permits).await.expect("nobody closes the semaphore"))
     }
 
     pub(super) fn partitions(&self) -> usize {

@@ -1,5 +1,6 @@
 //! Reads the partitions of one Fetch until `min_bytes` are available or `max_wait_ms` is over.
 
+mod idle;
 mod response;
 
 use std::{pin::pin, sync::Arc, time::Duration};
@@ -104,7 +105,7 @@ struct Records {
     log_start: Offset,
 }
 
-/// One read of all partitions.
+/// One read of the partitions that are due.
 struct ReadPass {
     found: Vec<PartitionRead>,
     total: usize,
@@ -183,25 +184,13 @@ impl Gathering {
     ) -> (Frames, Option<Instant>) {
         let mut wait_ended = pin!(wait_ended);
         let began = Instant::now();
-        let first_read =
-            self.frontend.overload.waiting_fetches.admit_read(self.scope.partition_count()).await;
-        let wanted = match &self.scope {
-            Scope::Full(wanted) => wanted.clone(),
-            Scope::New(session) | Scope::Incremental(session) => session.lock().wanted(),
-        };
-        for of_one_topic in wanted.chunk_by(|(a, _), (b, _)| a.0 == b.0) {
-            if let Ok(view) = self.view(&of_one_topic[0].0.0) {
-                let indexes = of_one_topic.iter().map(|(key, _)| key.1);
-                self.frontend.broker.load_partitions(&view, indexes).await;
-            }
-        }
-        let mut pass = self.pass(&wanted).await;
-        drop(first_read);
+        let mut pass = self.read_due().await;
         self.unconfirmed_since = None;
         let mut reading = began.elapsed();
         let mut due = None;
         while !self.is_enough(&pass) && Instant::now() < self.deadline {
-            let Some(_waiting) = self.frontend.overload.waiting_fetches.admit(wanted.len()) else {
+            let waiting = self.frontend.overload.waiting_fetches.admit(pass.found.len());
+            let Some(_waiting) = waiting else {
                 due = Some(self.deadline.min(Instant::now() + SHORT_WAIT));
                 break;
             };
@@ -212,7 +201,7 @@ impl Gathering {
                 None => true,
             });
             let mut is_over = false;
-            if quiet {
+            if quiet && self.scope.watch_idle(&news) {
                 pass.drop_records();
                 is_over = tokio::select! {
                     () = news.notified() => false,
@@ -228,7 +217,7 @@ impl Gathering {
             drop(pass);
             self.patience = EpochDeadline::new();
             let again = Instant::now();
-            pass = self.pass(&wanted).await;
+            pass = self.read_due().await;
             reading += again.elapsed();
             if is_over {
                 break;
@@ -277,7 +266,30 @@ impl Gathering {
     }
 
     fn is_enough(&self, pass: &ReadPass) -> bool {
-        pass.is_due || pass.total >= self.bytes_min || pass.found.is_empty()
+        pass.is_due || pass.total >= self.bytes_min || self.scope.is_empty()
+    }
+
+    /// Reads all partitions but the idle ones of a session.
+    async fn read_due(&self) -> ReadPass {
+        let count = self.scope.update_due(self.session_view(), std::time::Instant::now());
+        let _reading = self.frontend.overload.waiting_fetches.admit_read(count).await;
+        let wanted = self.scope.due();
+        let is_first_pass = self.unconfirmed_since.is_some();
+        if is_first_pass {
+            self.load_partitions(&wanted).await;
+        }
+        let mut pass = self.pass(&wanted).await;
+        self.remove_idle(&mut pass);
+        pass
+    }
+
+    async fn load_partitions(&self, wanted: &[(Key, PartitionRequest)]) {
+        for of_one_topic in wanted.chunk_by(|(a, _), (b, _)| a.0 == b.0) {
+            if let Ok(view) = self.view(&of_one_topic[0].0.0) {
+                let indexes = of_one_topic.iter().map(|(key, _)| key.1);
+                self.frontend.broker.load_partitions(&view, indexes).await;
+            }
+        }
     }
 
     async fn pass(&self, wanted: &[(Key, PartitionRequest)]) -> ReadPass {

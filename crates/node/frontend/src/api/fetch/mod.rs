@@ -7,6 +7,7 @@
 mod compacted;
 mod gather;
 mod labels;
+mod ready;
 pub(crate) mod sessions;
 
 use std::{sync::Arc, time::Instant};

@@ -3,16 +3,23 @@
 //! A session stores for each partition the request and the last response, so a response contains
 //! only partitions with records, an error, or changed offsets. The number of sessions and
 //! partitions is limited; a client without a session sends all partitions in each request.
+//!
+//! A Fetch reads only the partitions that are *due*. One that has nothing to report becomes *idle*,
+//! and puts itself on the session's [`ReadyList`] when its high watermark moves or it is closed.
+//! Whatever else can change its response is in the [`View`], or is found by [`READ_ALL_EVERY`].
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 use uuid::Uuid;
 use walrus_types::{Offset, limits};
+
+use super::ready::{Bell, ReadyList};
 
 /// How a request names a topic: by name up to version 12, by id after (KIP-516).
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -52,13 +59,47 @@ pub struct LastResponse {
     pub error: i16,
 }
 
+/// What the responses for all partitions depend on. When it changes, all of them are due.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct View {
+    /// The version of the metadata, which has leaders, log start offsets and ACLs.
+    pub(super) applied: u64,
+    pub(super) committed_only: bool,
+    pub(super) rack_hash: u64,
+}
+
+/// A partition of a session.
+#[derive(Debug)]
+struct Slot {
+    wanted: PartitionRequest,
+    last: Option<LastResponse>,
+    /// Created when the partition first becomes idle.
+    bell: Option<Arc<Bell>>,
+    /// The high watermark with which it last became idle in the present view.
+    idle_at: Option<i64>,
+}
+
+impl Slot {
+    const fn new(wanted: PartitionRequest) -> Self {
+        Self { wanted, last: None, bell: None, idle_at: None }
+    }
+}
+
 /// One consumer's session.
+///
+/// Invariant: each key of `due` is in `partitions`. Each other partition has the bell of its slot, or
+/// is on the list `ready`.
 #[derive(Debug)]
 pub struct Session {
     id: i32,
     /// The session epoch of the next request.
     epoch_next: i32,
-    partitions: BTreeMap<Key, (PartitionRequest, Option<LastResponse>)>,
+    partitions: BTreeMap<Key, Slot>,
+    due: BTreeSet<Key>,
+    ready: Arc<ReadyList>,
+    /// `None` while the lease has to be checked for each partition. Then none becomes idle.
+    view: Option<View>,
+    all_due_at: Instant,
     /// The partition that was served last. The next response starts after it, so that a busy
     /// partition does not starve the others.
     turn: Option<Key>,
@@ -86,12 +127,38 @@ pub enum Scope {
 }
 
 impl Scope {
-    /// The number of partitions that the request reads.
-    pub(super) fn partition_count(&self) -> usize {
+    pub(super) fn session(&self) -> Option<&Mutex<Session>> {
+        match self {
+            Self::Full(_) => None,
+            Self::New(session) | Self::Incremental(session) => Some(session),
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        match self {
+            Self::Full(wanted) => wanted.is_empty(),
+            Self::New(session) | Self::Incremental(session) => session.lock().partitions.is_empty(),
+        }
+    }
+
+    /// Finds out which partitions have to be read now, and returns their number.
+    pub(super) fn update_due(&self, view: Option<View>, now: Instant) -> usize {
         match self {
             Self::Full(wanted) => wanted.len(),
-            Self::New(session) | Self::Incremental(session) => session.lock().partitions.len(),
+            Self::New(session) | Self::Incremental(session) => session.lock().update_due(view, now),
         }
+    }
+
+    pub(super) fn due(&self) -> Vec<(Key, PartitionRequest)> {
+        match self {
+            Self::Full(wanted) => wanted.clone(),
+            Self::New(session) | Self::Incremental(session) => session.lock().due(),
+        }
+    }
+
+    /// Notifies `request` when an idle partition changes. Returns false if one has changed already.
+    pub(super) fn watch_idle(&self, request: &Arc<Notify>) -> bool {
+        self.session().is_none_or(|session| session.lock().ready.watch(request))
     }
 }
 
@@ -114,6 +181,9 @@ struct Cache {
 /// A session that was idle for this long may be replaced by a new one (Kafka's
 /// `min.incremental.fetch.session.eviction.ms`).
 const EVICTION_MIN: Duration = Duration::from_secs(120);
+/// Idle partitions are read this often, because some errors come only with time: a follower falls out
+/// of sync, or a roll does not end.
+const READ_ALL_EVERY: Duration = Duration::from_secs(5);
 /// The session epoch of a request without a session.
 const EPOCH_FINAL: i32 = -1;
 /// The session epoch of a request that creates a session.
@@ -178,12 +248,11 @@ impl Sessions {
         let before = held.partitions.len();
         for key in forgotten {
             held.partitions.remove(key);
+            held.due.remove(key);
         }
         for (key, wanted) in wanted {
-            held.partitions
-                .entry(key)
-                .and_modify(|(known, _)| *known = wanted)
-                .or_insert((wanted, None));
+            held.due.insert(key.clone());
+            held.partitions.entry(key).or_insert(Slot::new(wanted)).wanted = wanted;
         }
         cache.partitions = cache.partitions + held.partitions.len() - before;
         drop(held);
@@ -202,9 +271,19 @@ impl Sessions {
             return Scope::Full(wanted);
         }
         let partitions: BTreeMap<_, _> =
-            wanted.into_iter().map(|(key, wanted)| (key, (wanted, None))).collect();
+            wanted.into_iter().map(|(key, wanted)| (key, Slot::new(wanted))).collect();
         cache.partitions += partitions.len();
-        let session = Session { id: id_new, epoch_next: 1, partitions, turn: None, used_last: now };
+        let session = Session {
+            id: id_new,
+            epoch_next: 1,
+            due: partitions.keys().cloned().collect(),
+            partitions,
+            ready: Arc::default(),
+            view: None,
+            all_due_at: now,
+            turn: None,
+            used_last: now,
+        };
         let session = Arc::new(Mutex::new(session));
         cache.by_id.insert(id_new, Arc::clone(&session));
         Scope::New(session)
@@ -235,26 +314,80 @@ impl Session {
         self.id
     }
 
-    /// All partitions, starting after the one that was served last.
-    pub fn wanted(&self) -> Vec<(Key, PartitionRequest)> {
-        let all = |(key, (wanted, _)): (&Key, &(PartitionRequest, Option<LastResponse>))| {
-            (key.clone(), *wanted)
-        };
-        match &self.turn {
-            None => self.partitions.iter().map(all).collect(),
-            Some(turn) => {
-                let after = (std::ops::Bound::Excluded(turn), std::ops::Bound::Unbounded);
-                let until = ..=turn;
-                let first = self.partitions.range::<Key, _>(after);
-                first.chain(self.partitions.range::<Key, _>(until)).map(all).collect()
+    fn update_due(&mut self, view: Option<View>, now: Instant) -> usize {
+        let ready = self.ready.take().into_iter();
+        self.due.extend(ready.filter(|key| self.partitions.contains_key(key)));
+        let is_other_view = view != self.view;
+        if is_other_view {
+            self.view = view;
+            for slot in self.partitions.values_mut() {
+                slot.idle_at = None;
             }
         }
+        if is_other_view || now.duration_since(self.all_due_at) >= READ_ALL_EVERY {
+            self.due = self.partitions.keys().cloned().collect();
+            self.all_due_at = now;
+        }
+        self.due.len()
+    }
+
+    /// The partitions that are due, starting after the one that was served last.
+    fn due(&self) -> Vec<(Key, PartitionRequest)> {
+        let mut due = Vec::with_capacity(self.due.len());
+        for key in &self.due {
+            due.push((key.clone(), self.partitions[key].wanted));
+        }
+        let served = due.partition_point(|(key, _)| Some(key) <= self.turn.as_ref());
+        due.rotate_left(served);
+        due
+    }
+
+    /// Whether nothing has changed since the partitions became due. Only then may they become idle.
+    pub(super) fn has_view(&self, view: Option<View>) -> bool {
+        view.is_some() && view == self.view
+    }
+
+    /// Whether the high watermark of an idle partition has moved without a wake-up. That is a bug.
+    pub(super) fn has_missed(&self, key: &Key, high_watermark: i64) -> bool {
+        let Some(Slot { bell: Some(bell), idle_at: Some(idle_at), .. }) = self.partitions.get(key)
+        else {
+            return false;
+        };
+        high_watermark > *idle_at && !bell.has_rung()
+    }
+
+    /// Makes a partition without records idle, unless the client has yet to get `current` or has asked
+    /// for something else meanwhile. `watch` gives the partition its bell, and returns false if the
+    /// partition has changed since it was read.
+    pub(super) fn make_idle(
+        &mut self,
+        key: &Key,
+        wanted: PartitionRequest,
+        current: LastResponse,
+        watch: impl FnOnce(&Arc<Bell>) -> bool,
+    ) -> bool {
+        let Some(slot) = self.partitions.get_mut(key) else { return false };
+        if slot.wanted != wanted || slot.last != Some(current) {
+            return false;
+        }
+        let bell = slot.bell.get_or_insert_with(|| Bell::new(key.clone(), Arc::clone(&self.ready)));
+        bell.reset();
+        let is_idle = watch(bell);
+        if is_idle {
+            slot.idle_at = Some(current.high_watermark);
+            self.due.remove(key);
+        } else {
+            // The reset may have cleared the change that made `watch` fail.
+            slot.idle_at = None;
+            self.due.insert(key.clone());
+        }
+        is_idle
     }
 
     /// Whether a partition without records has to be in the response. Stores `told` as its last
     /// response.
     pub fn has_news(&mut self, key: &Key, told: LastResponse) -> bool {
-        let Some((_, last)) = self.partitions.get_mut(key) else { return true };
+        let Some(Slot { last, .. }) = self.partitions.get_mut(key) else { return true };
         let news = told.error != 0 || *last != Some(told);
         // Forget errors, so that the next response contains the partition again.
         *last = (told.error == 0).then_some(told);
@@ -268,103 +401,4 @@ impl Session {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn key(partition: i32) -> Key {
-        (TopicKey::Name("t".into()), partition)
-    }
-
-    fn wanted(from: i64) -> PartitionRequest {
-        PartitionRequest {
-            from: Offset(from),
-            bytes_max: 1,
-            leader_epoch: -1,
-            last_fetched_epoch: -1,
-        }
-    }
-
-    fn begin(sessions: &Sessions, now: Instant, id: i32, partitions: i32) -> Scope {
-        let all = (0..partitions).map(|partition| (key(partition), wanted(0))).collect();
-        sessions.scope(0, 0, all, &[], now, id).unwrap()
-    }
-
-    #[test]
-    fn a_session_continues_only_with_the_next_epoch() {
-        let sessions = Sessions::new(2, 100);
-        let now = Instant::now();
-        assert!(matches!(begin(&sessions, now, 7, 2), Scope::New(_)));
-        let next = |id, epoch| sessions.scope(id, epoch, vec![], &[], now, 9).map(drop);
-        assert_eq!(next(8, 1), Err(SessionError::NotFound));
-        assert_eq!(next(7, 2), Err(SessionError::WrongEpoch));
-        assert_eq!(next(7, 1), Ok(()));
-        assert_eq!(next(7, 1), Err(SessionError::WrongEpoch), "a repeated request");
-        assert_eq!(next(7, 2), Ok(()));
-    }
-
-    #[test]
-    fn changes_and_forgotten_partitions_change_the_session() {
-        let sessions = Sessions::new(2, 100);
-        let now = Instant::now();
-        begin(&sessions, now, 7, 3);
-        let scope = sessions.scope(7, 1, vec![(key(1), wanted(5))], &[key(0)], now, 9).unwrap();
-        let Scope::Incremental(session) = scope else { panic!("the session continues") };
-        assert_eq!(session.lock().wanted(), [(key(1), wanted(5)), (key(2), wanted(0))]);
-    }
-
-    #[test]
-    fn the_next_response_starts_after_the_last_served_partition() {
-        let sessions = Sessions::new(2, 100);
-        let now = Instant::now();
-        let Scope::New(session) = begin(&sessions, now, 7, 3) else {
-            panic!("the cache is not full")
-        };
-        let mut session = session.lock();
-        session.served(&key(1));
-        let order: Vec<i32> = session.wanted().into_iter().map(|((_, index), _)| index).collect();
-        assert_eq!(order, [2, 0, 1]);
-    }
-
-    #[test]
-    fn unchanged_partitions_are_omitted_but_errors_are_repeated() {
-        let sessions = Sessions::new(2, 100);
-        let now = Instant::now();
-        let Scope::New(session) = begin(&sessions, now, 7, 1) else {
-            panic!("the cache is not full")
-        };
-        let mut session = session.lock();
-        let told = |high_watermark, error| LastResponse {
-            high_watermark,
-            last_stable: 0,
-            log_start: 0,
-            error,
-        };
-        for (told, news) in [
-            (told(4, 0), true),
-            (told(4, 0), false),
-            (told(5, 0), true),
-            (told(5, 3), true),
-            (told(5, 3), true),
-            (told(5, 0), true),
-            (told(5, 0), false),
-        ] {
-            assert_eq!(session.has_news(&key(0), told), news, "{told:?}");
-        }
-    }
-
-    #[test]
-    fn the_cache_is_bounded_and_evicts_only_idle_sessions() {
-        let sessions = Sessions::new(2, 5);
-        let now = Instant::now();
-        assert!(matches!(begin(&sessions, now, 1, 2), Scope::New(_)));
-        assert!(matches!(begin(&sessions, now, 2, 2), Scope::New(_)));
-        assert!(matches!(begin(&sessions, now, 3, 1), Scope::Full(_)), "no slot");
-        let later = now + EVICTION_MIN;
-        assert!(matches!(begin(&sessions, later, 3, 4), Scope::Full(_)), "too many partitions");
-        assert!(
-            matches!(begin(&sessions, later, 3, 1), Scope::New(_)),
-            "an idle session was evicted"
-        );
-        assert!(sessions.count() <= 2);
-    }
-}
+mod tests;

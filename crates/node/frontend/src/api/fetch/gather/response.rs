@@ -25,12 +25,8 @@ impl Gathering {
     pub(super) fn build(&self, pass: ReadPass) -> Frames {
         let ReadPass { found, total, charges, .. } = pass;
         let mut fetched = Fetched::default();
-        let session = match &self.scope {
-            Scope::Full(_) => None,
-            Scope::New(session) | Scope::Incremental(session) => Some(session),
-        };
         let only_news = matches!(self.scope, Scope::Incremental(_));
-        let mut session = session.map(|session| session.lock());
+        let mut session = self.scope.session().map(|session| session.lock());
         if let Some(session) = &session {
             fetched.session_id = session.id();
         }
@@ -62,21 +58,7 @@ impl Gathering {
         only_news: bool,
     ) -> bool {
         let Some(session) = session else { return true };
-        let current = match &found.outcome {
-            Ok(records) => LastResponse {
-                high_watermark: records.commit.0,
-                last_stable: records.last_stable.0,
-                log_start: records.log_start.0,
-                error: 0,
-            },
-            Err(refusal) => LastResponse {
-                high_watermark: -1,
-                last_stable: -1,
-                log_start: -1,
-                error: refusal.code.code(),
-            },
-        };
-        let news = session.has_news(&found.key, current);
+        let news = session.has_news(&found.key, found.as_response());
         let is_redirected = found.outcome.as_ref().is_ok_and(|records| records.nearer.is_some());
         news || found.has_records() || is_redirected || !only_news
     }
@@ -148,6 +130,26 @@ impl Gathering {
             fetched.node_endpoints = endpoints_of(&self.frontend, self.local);
         }
         answer
+    }
+}
+
+impl PartitionRead {
+    /// What a session remembers of it.
+    pub(super) fn as_response(&self) -> LastResponse {
+        match &self.outcome {
+            Ok(records) => LastResponse {
+                high_watermark: records.commit.0,
+                last_stable: records.last_stable.0,
+                log_start: records.log_start.0,
+                error: 0,
+            },
+            Err(refusal) => LastResponse {
+                high_watermark: -1,
+                last_stable: -1,
+                log_start: -1,
+                error: refusal.code.code(),
+            },
+        }
     }
 }
 
