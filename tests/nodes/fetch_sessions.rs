@@ -78,10 +78,8 @@ fn produce(client: &mut RawClient, index: i32) -> Result<()> {
     Ok(())
 }
 
-#[test]
-fn an_idle_partition_reports_new_records_a_new_log_start_and_its_deletion() -> Result<()> {
-    let folder = tempfile::tempdir()?;
-    let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
+/// Creates the topic. Returns a client for other requests, and a consumer at the end of all partitions.
+fn idle_session(node: &Node) -> Result<(RawClient, Consumer)> {
     let mut client = RawClient::connect(node.client_address())?;
     let topic = CreatableTopic::default()
         .with_name(name())
@@ -94,6 +92,31 @@ fn an_idle_partition_reports_new_records_a_new_log_start_and_its_deletion() -> R
     let all: Vec<(i32, i64)> = (0..PARTITIONS).map(|index| (index, 0)).collect();
     assert_eq!(consumer.fetch(&all)?.len(), all.len());
     assert_eq!(consumer.fetch(&[])?, []);
+    Ok((client, consumer))
+}
+
+#[test]
+fn a_fetch_reads_only_the_partitions_of_its_session_that_have_something() -> Result<()> {
+    const FETCHES: u64 = 100;
+    let folder = tempfile::tempdir()?;
+    let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
+    let (mut client, mut consumer) = idle_session(&node)?;
+    produce(&mut client, 7)?;
+    let before = node.metric("walrus_fetch_partition_reads_total")?;
+    for _ in 0..FETCHES {
+        assert_eq!(consumer.fetch(&[])?.len(), 1);
+    }
+    let reads = node.metric("walrus_fetch_partition_reads_total")? - before;
+    // New metadata, and every five seconds, make one Fetch read all partitions.
+    assert!((FETCHES..3 * FETCHES).contains(&reads), "{reads} reads");
+    Ok(())
+}
+
+#[test]
+fn an_idle_partition_reports_new_records_a_new_log_start_and_its_deletion() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
+    let (mut client, mut consumer) = idle_session(&node)?;
 
     for index in 0..PARTITIONS {
         // The record comes during the wait of a Fetch, or between two.
@@ -123,6 +146,9 @@ fn an_idle_partition_reports_new_records_a_new_log_start_and_its_deletion() -> R
     let request = DeleteTopicsRequest::default().with_timeout_ms(10_000);
     client.ask(5, &request.with_topic_names(vec![name()]))?;
     let codes: Vec<i16> = consumer.fetch(&[])?.iter().map(|one| one.error_code).collect();
-    assert_eq!(codes, vec![ResponseError::UnknownTopicOrPartition.code(); all.len()]);
+    assert_eq!(
+        codes,
+        vec![ResponseError::UnknownTopicOrPartition.code(); usize::try_from(PARTITIONS)?]
+    );
     Ok(())
 }

@@ -46,6 +46,7 @@ struct Counters {
     produced_records: AtomicU64,
     produced_bytes: AtomicU64,
     fetched_bytes: AtomicU64,
+    fetch_reads: AtomicU64,
     rolled: AtomicU64,
     roll_parked: Times,
     cut: AtomicU64,
@@ -121,6 +122,7 @@ impl Default for Metrics {
             produced_records: AtomicU64::new(0),
             produced_bytes: AtomicU64::new(0),
             fetched_bytes: AtomicU64::new(0),
+            fetch_reads: AtomicU64::new(0),
             rolled: AtomicU64::new(0),
             roll_parked: Times::default(),
             cut: AtomicU64::new(0),
@@ -189,6 +191,11 @@ impl Metrics {
         self.0.fetched_bytes.fetch_add(u64::try_from(bytes).unwrap_or(u64::MAX), Relaxed);
     }
 
+    /// Counts the partitions that one pass of a Fetch reads.
+    pub fn fetch_read(&self, partitions: usize) {
+        self.0.fetch_reads.fetch_add(u64::try_from(partitions).unwrap_or(u64::MAX), Relaxed);
+    }
+
     /// Counts an error in a partition of a Fetch response.
     pub fn fetch_refused(&self, code: ResponseError) {
         self.refused(Refused::Fetch, code);
@@ -248,6 +255,7 @@ impl Metrics {
             produced_records,
             produced_bytes,
             fetched_bytes,
+            fetch_reads,
             rolled,
             roll_parked,
             cut,
@@ -270,6 +278,7 @@ impl Metrics {
             produced_records: read(produced_records),
             produced_bytes: read(produced_bytes),
             fetched_bytes: read(fetched_bytes),
+            fetch_reads: read(fetch_reads),
             rolled: read(rolled),
             roll_parked: roll_parked.read(),
             cut: read(cut),
@@ -326,6 +335,8 @@ pub struct Counts {
     pub produced_bytes: u64,
     /// Bytes of records sent to consumers.
     pub fetched_bytes: u64,
+    /// How often a Fetch has read a partition.
+    pub fetch_reads: u64,
     /// Sealed segments that were followed by a new one.
     pub rolled: u64,
     /// How long rolls delayed appends.

@@ -274,6 +274,7 @@ impl Gathering {
         let count = self.scope.update_due(self.session_view(), std::time::Instant::now());
         let _reading = self.frontend.overload.waiting_fetches.admit_read(count).await;
         let wanted = self.scope.due();
+        self.frontend.broker.metrics.fetch_read(wanted.len());
         let is_first_pass = self.unconfirmed_since.is_some();
         if is_first_pass {
             self.load_partitions(&wanted).await;

@@ -124,6 +124,12 @@ pub(super) const CLIENTS: &[Family] = &[
         "Bytes of record batches sent to consumers",
         |node, out| out.one(node.counts.fetched_bytes),
     ),
+    Family::counter(
+        "walrus_fetch_partition_reads_total",
+        "Reads of a partition for a Fetch, with or without records; a fetch session skips its idle \
+         partitions",
+        |node, out| out.one(node.counts.fetch_reads),
+    ),
     Family::gauge(
         "walrus_request_memory_bytes",
         "Memory that requests in progress hold",

@@ -1,5 +1,6 @@
 //! Makes the partitions of a session idle that have nothing to report, so that no Fetch reads them.
 
+use walrus_broker::nodes::is_alone;
 use walrus_types::hash::hash_64;
 
 use super::{Gathering, PartitionRead, ReadPass, Records};
@@ -9,11 +10,13 @@ impl Gathering {
     /// `None` if the lease has to be checked for each partition.
     pub(super) fn session_view(&self) -> Option<View> {
         let broker = &self.frontend.broker;
-        if !broker.lease.covers_all(broker.clock.uptime()) {
+        let metadata = broker.metadata();
+        // A single node sends no heartbeats, because no other could take its partitions.
+        if !broker.lease.covers_all(broker.clock.uptime()) && !is_alone(&metadata) {
             return None;
         }
         Some(View {
-            applied: broker.metadata().applied(),
+            applied: metadata.applied(),
             committed_only: self.committed_only,
             rack_hash: hash_64(self.rack.as_bytes()),
         })
