@@ -245,19 +245,21 @@ fn main() -> Result<ExitCode> {
             output.write(&verify_produce(&cli.cluster, verify)?)?;
         }
         Command::Verify(Verify::Check(check)) => {
-            let mut history = History::default();
-            for path in &check.history {
-                history.merge(History::load(path)?);
-            }
-            let patience = Duration::from_secs(check.patience);
-            let verdict = read_back(&cli.cluster, &check.topics, &history, patience)?;
-            output.write(&verdict)?;
-            if !verdict.is_clean() {
-                return Ok(ExitCode::from(3));
-            }
+            return verify_check(&cli.cluster, &check, &output);
         }
     }
     Ok(ExitCode::SUCCESS)
+}
+
+fn verify_check(cluster: &Cluster, check: &VerifyCheck, output: &Output<'_>) -> Result<ExitCode> {
+    let mut history = History::default();
+    for path in &check.history {
+        history.merge(History::load(path)?);
+    }
+    let patience = Duration::from_secs(check.patience);
+    let verdict = read_back(cluster, &check.topics, &history, patience)?;
+    output.write(&verdict)?;
+    Ok(if verdict.is_clean() { ExitCode::SUCCESS } else { ExitCode::from(3) })
 }
 
 #[derive(Debug, Serialize)]

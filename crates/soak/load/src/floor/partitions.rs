@@ -3,7 +3,7 @@
 //! new file for each partition. Any broker that can serve the batches again has to do that much.
 
 use std::{
-    collections::HashMap,
+    collections::BTreeMap,
     fs::{self, File},
     io::Write as _,
     path::{Path, PathBuf},
@@ -27,7 +27,7 @@ pub(super) struct Partitions {
 #[derive(Default)]
 struct Kept {
     /// By the hash of the topic's name, and the index.
-    partitions: HashMap<(u64, i32), Partition>,
+    partitions: BTreeMap<(u64, i32), Partition>,
     tail_bytes: usize,
 }
 
@@ -35,7 +35,7 @@ struct Kept {
 struct Partition {
     end: Offset,
     bytes: usize,
-    next_sequences: HashMap<ProducerId, Sequence>,
+    next_sequences: BTreeMap<ProducerId, Sequence>,
     /// Offsets with their positions in the file.
     index: Vec<(Offset, usize)>,
     digest: Hasher,
