@@ -32,6 +32,9 @@ pub struct NodeLoad {
     /// The clients whose connections were closed in the last minute, because they held memory that
     /// others needed and made no progress.
     pub stalled: Vec<String>,
+    /// While the node rejects new connections: the client that has most of them, and their number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub most_connected: Option<String>,
 }
 
 /// What memory is used for.

@@ -55,11 +55,14 @@ fn memory(node: NodeId, load: &NodeLoad) -> Option<Finding> {
     let rejected = load.memory.iter().filter(|used| used.is_rejected);
     let largest = rejected.clone().max_by_key(|used| used.bytes)?;
     let kinds: Vec<&str> = rejected.map(|used| used.kind.name()).collect();
-    let what = format!(
+    let mut what = format!(
         "{node} is short of memory and rejects new {}; it has {}",
         kinds.join(" and "),
         load.memory_text()
     );
+    if let Some(client) = &load.most_connected {
+        what = format!("{what}; {client}");
+    }
     let fix = match largest.kind {
         MemoryKind::Groups => "delete unused groups (walrusctl group list)",
         MemoryKind::Producers => "make applications reuse their producers (walrusctl client list)",
@@ -142,6 +145,11 @@ mod tests {
         let quiet = NodeLoad::default;
         for (load, flush_ms, expected) in [
             (NodeLoad { memory: vec![groups], ..quiet() }, 0, "rejects new groups"),
+            (
+                NodeLoad { memory: vec![groups], most_connected: Some("leaky".into()), ..quiet() },
+                0,
+                "leaky",
+            ),
             (NodeLoad { stalled: vec!["backfill".into()], ..quiet() }, 0, "backfill"),
             (quiet(), 250, "flush of n1 takes 250 ms"),
             (NodeLoad { slowest_node: Some(NodeId(2)), round_trip_ms: 900, ..quiet() }, 0, "to n2"),

@@ -1,6 +1,10 @@
 //! Measures the load of the node ten times a second, and acts on it.
 
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
 
 use tokio::time::{Instant, timeout_at};
 use tracing::{info, warn};
@@ -91,11 +95,7 @@ impl Watch {
                 continue;
             }
             self.frontend.rejections.closed(connection.caller(), reasons::STALLED_CLIENT, None);
-            let client = format!(
-                "client {:?} at {}",
-                connection.client_id().unwrap_or_default(),
-                connection.ip()
-            );
+            let client = client_of(&connection);
             if self.stalled.iter().all(|(_, known)| *known != client) {
                 warn!(%client, "connection closed: it held memory that others need, and made no progress");
             }
@@ -157,7 +157,20 @@ impl Watch {
             memory: memory::uses(&self.frontend, &budget),
             costliest,
             stalled: self.stalled.iter().map(|(_, client)| client.clone()).collect(),
+            most_connected: budget
+                .rejects(State::Connections)
+                .then(|| self.most_connected())
+                .flatten(),
         };
+    }
+
+    fn most_connected(&self) -> Option<String> {
+        let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+        for connection in self.frontend.clients.page(None, usize::MAX).0 {
+            *counts.entry(client_of(&connection)).or_default() += 1;
+        }
+        let (client, count) = counts.into_iter().max_by_key(|(_, count)| *count)?;
+        Some(format!("{client} has {count} connections"))
     }
 
     /// The median of a whole window, so that one pause of the process or its start is no overload.
@@ -182,6 +195,10 @@ impl Watch {
         let by_use = u64::try_from(100 * at_quota / INTERVALS_SHOWN).unwrap_or(0);
         Some(by_kernel.max(by_use))
     }
+}
+
+fn client_of(connection: &Connection) -> String {
+    format!("client {:?} at {}", connection.client_id().unwrap_or_default(), connection.ip())
 }
 
 fn log_changes(before: &Budget, now: &Budget) {
