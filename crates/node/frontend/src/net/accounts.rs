@@ -44,6 +44,8 @@ pub(crate) struct Account {
     /// Limits how many of its connections wait for a turn of the node, so that clients alternate.
     own_turns: Semaphore,
     node_turns: Arc<Turns>,
+    /// The same for the other queues of the node: see [`in_line`].
+    place_in_line: Semaphore,
 }
 
 #[derive(Debug)]
@@ -73,6 +75,7 @@ impl Accounts {
                 takes_turns: AtomicBool::new(false),
                 own_turns: Semaphore::new(self.threads),
                 node_turns: Arc::clone(&self.turns),
+                place_in_line: Semaphore::new(1),
             })
         };
         Arc::clone(all.entry(key).or_insert_with(open))
@@ -141,6 +144,14 @@ pub(crate) async fn in_turns<F: Future>(
     }
 }
 
+/// Runs `wait`, which waits in a queue of the node. Only one request of a client is in such a queue at a
+/// time, so its many connections delay another client by one place at most.
+pub(crate) async fn in_line<T>(account: Option<&Arc<Account>>, wait: impl Future<Output = T>) -> T {
+    let Some(account) = account else { return wait.await };
+    let _place = account.place_in_line.acquire().await;
+    wait.await
+}
+
 impl Account {
     /// The most records that one response may have, because other clients wait while it is made.
     pub(crate) fn fetch_bytes_max(&self) -> usize {
@@ -170,6 +181,22 @@ mod tests {
 
     const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
     const SECOND: Duration = Duration::from_secs(1);
+
+    #[test]
+    fn a_client_with_many_waiting_requests_has_one_place_in_a_queue() {
+        let accounts = Accounts::new(1);
+        let costly = accounts.of(HERE, "costly", 1);
+        let quiet = accounts.of(HERE, "quiet", 2);
+        let queue = Semaphore::new(0);
+        let mut waiting: Vec<_> = [&costly, &costly, &costly, &quiet]
+            .map(|account| Box::pin(in_line(Some(account), queue.acquire())))
+            .into();
+        for request in &mut waiting {
+            assert!(request.now_or_never().is_none());
+        }
+        queue.add_permits(2);
+        assert!(waiting[3].as_mut().now_or_never().is_some());
+    }
 
     #[test]
     fn only_a_costly_client_of_a_late_node_takes_turns() {

@@ -1,10 +1,15 @@
 //! Limits the partitions of the Fetch requests that are being read or wait for records, because each of
 //! them takes memory.
 
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering::Relaxed},
+};
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 use walrus_quotas::memory::WAITING_PARTITION_BYTES;
+
+use crate::net::accounts::{Account, in_line};
 
 /// Those that are read, and those that wait, may each take this part of the memory budget.
 const BUDGET_PART: u64 = 8;
@@ -35,12 +40,17 @@ impl WaitingFetches {
     }
 
     /// Waits until the node has memory to read this number of partitions. Few need no permit.
-    pub(crate) async fn admit_read(&self, partitions: usize) -> Option<SemaphorePermit<'_>> {
+    pub(crate) async fn admit_read(
+        &self,
+        account: Option<&Arc<Account>>,
+        partitions: usize,
+    ) -> Option<SemaphorePermit<'_>> {
         if partitions <= FEW_PARTITIONS {
             return None;
         }
         let permits = u32::try_from(partitions).unwrap_or(u32::MAX).min(self.partitions_max);
-        Some(self.reads.acquire_many(permits).await.expect("nobody closes the semaphore"))
+        let admitted = in_line(account, self.reads.acquire_many(permits)).await;
+        Some(admitted.expect("nobody closes the semaphore"))
     }
 
     pub(super) fn partitions(&self) -> usize {
@@ -82,10 +92,10 @@ mod tests {
     #[tokio::test]
     async fn beyond_the_limit_a_wide_fetch_is_read_after_the_others() {
         let all = WaitingFetches::new(1_000 * BUDGET_PART * WAITING_PARTITION_BYTES);
-        let widest = all.admit_read(5_000).await;
-        assert!(all.admit_read(FEW_PARTITIONS + 1).now_or_never().is_none());
-        assert!(all.admit_read(FEW_PARTITIONS).now_or_never().is_some());
+        let widest = all.admit_read(None, 5_000).await;
+        assert!(all.admit_read(None, FEW_PARTITIONS + 1).now_or_never().is_none());
+        assert!(all.admit_read(None, FEW_PARTITIONS).now_or_never().is_some());
         drop(widest);
-        assert!(all.admit_read(1_000).now_or_never().is_some());
+        assert!(all.admit_read(None, 1_000).now_or_never().is_some());
     }
 }

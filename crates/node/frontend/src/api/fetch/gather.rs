@@ -272,7 +272,8 @@ impl Gathering {
     /// Reads all partitions but the idle ones of a session.
     async fn read_due(&self) -> ReadPass {
         let count = self.scope.update_due(self.session_view(), std::time::Instant::now());
-        let _reading = self.frontend.overload.waiting_fetches.admit_read(count).await;
+        let account = self.connection.account();
+        let _reading = self.frontend.overload.waiting_fetches.admit_read(account, count).await;
         let wanted = self.scope.due();
         self.frontend.broker.metrics.fetch_read(wanted.len());
         let is_first_pass = self.unconfirmed_since.is_some();

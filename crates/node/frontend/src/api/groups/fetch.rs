@@ -29,7 +29,7 @@ use crate::{
     api::{Head, LISTING_BYTES, quirks::Library},
     codes::Refusal,
     frontend::Frontend,
-    net::{client::Client, replies::Reply},
+    net::{accounts::in_line, client::Client, replies::Reply},
 };
 
 /// The first version with several groups in one request.
@@ -129,7 +129,8 @@ async fn wait_for_memory<'a>(
     if !wants_all {
         return None;
     }
-    let place = frontend.overload.offset_lists.acquire().await;
+    let place =
+        in_line(client.connection.account(), frontend.overload.offset_lists.acquire()).await;
     drop(client.connection.response_memory.reserve(LISTING_BYTES).await);
     Some(place.expect("nobody closes the semaphore"))
 }
