@@ -24,7 +24,7 @@ mod join;
 mod rebalance;
 mod replace;
 mod shelf;
-mod size;
+pub(crate) mod size;
 mod sync;
 mod typed;
 

@@ -8,11 +8,12 @@ use crate::{
     consumer::Consumers,
     coordinator::Coordinator,
     effects::Effect,
-    group::Group,
+    group::{Group, size::ASSIGNED_PARTITION_BYTES},
     limits::GroupLimits,
     offsets::{GroupsInTransactions, NamedPartition, Offsets},
     records::{GroupValue, Record},
     requests::At,
+    share::ShareGroup,
     shelf::Shelved,
     topics::Topics,
     typed::Typed,
@@ -94,6 +95,19 @@ impl Loader {
                 }
             }
         }
+    }
+
+    /// The memory that the coordinator takes beyond what was read, at most. It indexes and assigns the
+    /// partitions of the members again.
+    #[must_use]
+    pub fn further_bytes(&self) -> usize {
+        let mut partitions = 0;
+        for group in self.groups.values() {
+            partitions += group.consumers.as_ref().map_or(0, Consumers::assigned_count);
+            let share = group.typed.as_ref().and_then(Typed::as_share);
+            partitions += share.map_or(0, ShareGroup::assigned_count);
+        }
+        ASSIGNED_PARTITION_BYTES * partitions
     }
 
     /// Creates the coordinator after all committed records were read. The sessions of the members

@@ -35,6 +35,12 @@ pub const WAITING_PARTITION_BYTES: u64 = 500;
 /// One value of the metrics that a client has pushed.
 pub const CLIENT_METRIC_BYTES: u64 = 200;
 
+/// The bytes of `count` things.
+#[must_use]
+pub fn cost(count: usize, bytes_each: u64) -> u64 {
+    u64::try_from(count).unwrap_or(u64::MAX).saturating_mul(bytes_each)
+}
+
 /// What clients can create without a bound of their own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum State {
@@ -86,6 +92,13 @@ impl Budget {
             return is_large || state != State::Connections;
         }
         is_large && self.states.iter().sum::<u64>() >= self.room()
+    }
+
+    /// No further stored state of a kind is loaded once it takes this much. That is more than the kind
+    /// can grow to, so what a node has accepted under a budget can be loaded under it again.
+    #[must_use]
+    pub fn loaded_bytes_max(&self) -> u64 {
+        self.room().saturating_add(self.total / LEAST_PART * 2)
     }
 
     /// Whether this kind takes enough to matter.
@@ -149,6 +162,7 @@ mod tests {
         let stops = |budget: Budget| budget.stops_growth(State::Groups);
         assert!(!stops(small([0, 111, 0, 0])));
         assert!(stops(small([0, 112, 0, 0])));
+        assert_eq!(small([0; 4]).loaded_bytes_max(), 144 * MIB);
         assert!(!stops(Budget { measured: Some(220 * MIB), ..small([0, 20, 0, 0]) }));
         assert!(stops(Budget { measured: Some(231 * MIB), ..small([0, 20, 0, 0]) }));
         assert!(!stops(Budget { measured: Some(231 * MIB), ..small([0, 2, 0, 0]) }));

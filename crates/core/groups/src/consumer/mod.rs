@@ -80,6 +80,11 @@ impl Consumers {
         self.owners.len()
     }
 
+    /// The same by the members themselves, which is also right before [`Consumers::resume`].
+    pub(crate) fn assigned_count(&self) -> usize {
+        self.members.values().map(|member| member.assigned.len() + member.revoking.len()).sum()
+    }
+
     /// An empty group whose epochs follow `epoch`.
     pub(crate) const fn after(epoch: i32, empty_since: TimestampMs) -> Self {
         Self {

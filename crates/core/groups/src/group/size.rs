@@ -6,7 +6,7 @@ use crate::member::bytes_of;
 /// A member without its metadata and its assignment.
 const MEMBER_BYTES: usize = 1 << 10;
 /// A partition that the coordinator assigns is in several sets, and in the record of its member.
-const ASSIGNED_PARTITION_BYTES: usize = 280;
+pub(crate) const ASSIGNED_PARTITION_BYTES: usize = 280;
 /// The name is in the map of groups, in the timers and in the group itself.
 const COPIES_OF_NAME: usize = 3;
 

@@ -63,6 +63,11 @@ impl ShareGroup {
         self.targets.values().map(BTreeSet::len).sum()
     }
 
+    /// The same by what the members have got. A group that was just loaded has no targets yet.
+    pub(crate) fn assigned_count(&self) -> usize {
+        self.roster.seats.values().map(|seat| seat.own.assigned.len()).sum()
+    }
+
     /// ShareGroupHeartbeat. `room` is how many more queues the coordinator can store.
     pub(crate) fn heartbeat(
         &mut self,
@@ -111,8 +116,7 @@ impl ShareGroup {
         if self.roster.has_current_targets() && topics == self.topics {
             return;
         }
-        let assigned = self.roster.seats.values().map(|seat| seat.own.assigned.len()).sum();
-        if !context.memory.admits_topics(&topics, &self.topics, assigned) {
+        if !context.memory.admits_topics(&topics, &self.topics, self.assigned_count()) {
             return;
         }
         self.roster.begin_new_targets(now);

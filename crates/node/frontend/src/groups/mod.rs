@@ -21,13 +21,14 @@ use tracing::info;
 use walrus_broker::{Broker, GROUPS_TOPIC, partition::Partition};
 use walrus_config::Config;
 use walrus_groups::Loader;
+use walrus_quotas::memory::{self, cost};
 
 pub use self::{
     replayed::Replayed,
     shard::{PendingAnswer, Shard},
 };
 pub use crate::shards::Unready;
-use crate::shards::{Coordinates, LoadError, Shards, log};
+use crate::shards::{Coordinates, LoadError, MemoryCheck, Shards, log};
 
 /// The topic that holds committed offsets.
 pub const TOPIC: &str = GROUPS_TOPIC;
@@ -47,6 +48,7 @@ impl Coordinates for Shard {
     fn load<'a>(
         broker: &'a Arc<Broker>,
         partition: &'a Arc<Partition>,
+        check_memory: MemoryCheck<'a>,
     ) -> BoxFuture<'a, Result<Arc<Self>, LoadError>> {
         Box::pin(async move {
             let mut loader = Loader::default();
@@ -63,6 +65,7 @@ impl Coordinates for Shard {
                 Ok(())
             };
             let log::Read { records, took_ms } = log::read(broker, partition, &mut replay).await?;
+            check_memory(cost(loader.further_bytes(), 1))?;
             let shard = Self::begin(broker, partition, loader);
             // No client may get a position from before a deletion or a cut that these groups missed.
             shard.forget_unknown(broker);
@@ -70,6 +73,12 @@ impl Coordinates for Shard {
             info!(partition = %partition.id(), records, took_ms, "group coordinator loaded");
             Ok(shard)
         })
+    }
+
+    fn charged_bytes(&self) -> u64 {
+        cost(self.group_count(), memory::GROUP_BYTES)
+            + cost(self.offset_count(), memory::OFFSET_BYTES)
+            + cost(self.content_bytes(), 1)
     }
 
     fn has_resigned(&self) -> bool {

@@ -6,7 +6,7 @@ use walrus_admin_api::overload::{MemoryKind, MemoryUse};
 use walrus_broker::pool::RESERVE_PART;
 use walrus_groups::Memory;
 use walrus_host::process;
-use walrus_quotas::memory::{self, Budget, State};
+use walrus_quotas::memory::{self, Budget, State, cost};
 use walrus_types::{TimestampMs, planted};
 
 use crate::Frontend;
@@ -14,10 +14,6 @@ use crate::Frontend;
 /// While producers are short of memory, those that have written nothing for this long are forgotten.
 /// That is far longer than clients retry a batch, which is two minutes by default.
 const IDLE_PRODUCER: Duration = Duration::from_secs(15 * 60);
-
-fn cost(count: usize, bytes_each: u64) -> u64 {
-    u64::try_from(count).unwrap_or(u64::MAX).saturating_mul(bytes_each)
-}
 
 /// The bytes of the producers and of the partitions. This looks at every partition that the node
 /// leads.
@@ -48,20 +44,12 @@ pub(super) fn of_partitions(
 pub(super) fn budget(frontend: &Frontend, (producers, partitions): (u64, u64)) -> Budget {
     let config = &frontend.broker.config;
     let (connections, encrypted) = frontend.clients.counts();
-    let mut groups = 0;
-    for shard in frontend.groups.loaded() {
-        groups += cost(shard.group_count(), memory::GROUP_BYTES);
-        groups += cost(shard.offset_count(), memory::OFFSET_BYTES);
-        groups += cost(shard.content_bytes(), 1);
-    }
-    let coordinators = frontend.transactions.loaded().into_iter();
-    let ids = coordinators.filter_map(|shard| shard.look(|all| all.list().len()).ok()).sum();
     let bytes_of = |state| match state {
         State::Connections => {
             cost(connections, memory::CONNECTION_BYTES) + cost(encrypted, memory::ENCRYPTION_BYTES)
         }
-        State::Groups => groups,
-        State::Producers => producers + cost(ids, memory::TRANSACTIONAL_ID_BYTES),
+        State::Groups => frontend.groups.charged_bytes(),
+        State::Producers => producers + frontend.transactions.charged_bytes(),
         State::Sessions => {
             cost(frontend.sessions.partitions(), memory::SESSION_PARTITION_BYTES)
                 + cost(
@@ -99,6 +87,8 @@ pub(super) fn enforce(frontend: &Frontend, budget: &Budget) {
     for shard in frontend.groups.loaded() {
         shard.set_memory(for_groups);
     }
+    frontend.groups.set_charged_bytes_max(budget.loaded_bytes_max());
+    frontend.transactions.set_charged_bytes_max(budget.loaded_bytes_max());
     frontend.sessions.set_short_of_memory(budget.rejects(State::Sessions));
 }
 

@@ -30,8 +30,9 @@ use walrus_wire::records::{NewRecord, Records, RecordsError, build_batch_in};
 const READ_BYTES: usize = 1 << 20;
 /// How often the high watermark is checked while records are not committed yet.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
-/// The number of records between two checks of the memory of the process.
-const RECORDS_PER_CHECK: u64 = 1_000;
+/// The bytes of keys and values between two checks of the memory of the process. The state that they
+/// stand for can be twenty times as large.
+const BYTES_PER_CHECK: usize = 64 << 10;
 /// The size of a batch. A single record is always smaller.
 const BATCH_BYTES: usize = 12 << 20;
 /// The shortest time until a rejected change is answered, because clients retry at once.
@@ -84,6 +85,7 @@ pub(crate) async fn read(
     let end = marks.log_end;
     let mut records = 0_u64;
     let mut unread = 0_u64;
+    let mut unchecked_bytes = 0;
     let whose: HeldFor = Arc::new("a coordinator, which loads its state");
     while from < end {
         wait_for_commit(partition, from).await?;
@@ -96,8 +98,10 @@ pub(crate) async fn read(
         for bytes in &chunk.bytes {
             let mut fits = true;
             each_record(bytes, |stored| {
-                if fits && records.is_multiple_of(RECORDS_PER_CHECK) {
-                    fits = has_memory(broker);
+                unchecked_bytes += stored.key.len() + stored.value.map_or(0, <[u8]>::len);
+                if fits && unchecked_bytes >= BYTES_PER_CHECK {
+                    unchecked_bytes = 0;
+                    fits = has_memory(broker, 0);
                 }
                 if fits {
                     records += 1;
@@ -123,9 +127,9 @@ pub(crate) async fn read(
 }
 
 /// State that does not fit stays unloaded, because the kernel would kill the node at each start.
-fn has_memory(broker: &Broker) -> bool {
+pub(super) fn has_memory(broker: &Broker, further_bytes: u64) -> bool {
     let known = broker.config.memory_budget.zip(process::anonymous_bytes());
-    known.is_none_or(|(total, measured)| memory::may_load(total, measured))
+    known.is_none_or(|(total, measured)| memory::may_load(total, measured + further_bytes))
 }
 
 /// Calls `each` with the records of whole batches.

@@ -8,7 +8,14 @@
 pub(crate) mod log;
 mod unready;
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{
+    collections::HashMap,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+    time::Duration,
+};
 
 use futures::{StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use parking_lot::Mutex;
@@ -33,6 +40,10 @@ const NO_MEMORY_PAUSE: Duration = Duration::from_secs(5);
 /// Most partitions that wait to be loaded at once.
 const LOADS_MAX: usize = 4_096;
 
+/// Checks that the node has memory for a further coordinator, which will take the given number of bytes
+/// beyond what the process has now.
+pub type MemoryCheck<'a> = &'a (dyn Fn(u64) -> Result<(), LoadError> + Send + Sync);
+
 /// The coordinator of one partition.
 pub trait Coordinates: Sized + Send + Sync {
     /// The internal topic.
@@ -41,11 +52,15 @@ pub trait Coordinates: Sized + Send + Sync {
     /// The number of partitions with which the topic is created.
     fn partitions(config: &Config) -> i32;
 
-    /// Reads the state from the log.
+    /// Reads the state from the log, and calls `check_memory` before it builds the coordinator.
     fn load<'a>(
         broker: &'a Arc<Broker>,
         partition: &'a Arc<Partition>,
+        check_memory: MemoryCheck<'a>,
     ) -> BoxFuture<'a, Result<Arc<Self>, LoadError>>;
+
+    /// What the memory budget charges for its state.
+    fn charged_bytes(&self) -> u64;
 
     /// Whether it has stopped, so that the next request has to load the partition again.
     fn has_resigned(&self) -> bool;
@@ -87,12 +102,19 @@ pub struct Shards<S> {
     orders: mpsc::Sender<Order<S>>,
     /// Taken by [`Shards::drive`].
     ordered: LongLock<mpsc::Receiver<Order<S>>>,
+    /// While the loaded coordinators are charged this much, no further one is loaded.
+    charged_bytes_max: AtomicU64,
 }
 
 impl<S> Default for Shards<S> {
     fn default() -> Self {
         let (orders, ordered) = mpsc::channel(LOADS_MAX);
-        Self { slots: Mutex::default(), orders, ordered: LongLock::new(ordered) }
+        Self {
+            slots: Mutex::default(),
+            orders,
+            ordered: LongLock::new(ordered),
+            charged_bytes_max: AtomicU64::new(u64::MAX),
+        }
     }
 }
 
@@ -210,6 +232,31 @@ impl<S: Coordinates> Shards<S> {
         ready.collect()
     }
 
+    pub(crate) fn charged_bytes(&self) -> u64 {
+        self.loaded().iter().map(|shard| shard.charged_bytes()).sum()
+    }
+
+    pub(crate) fn set_charged_bytes_max(&self, bytes: u64) {
+        self.charged_bytes_max.store(bytes, Relaxed);
+    }
+
+    async fn load(
+        &self,
+        broker: &Arc<Broker>,
+        partition: &Arc<Partition>,
+    ) -> Result<Arc<S>, LoadError> {
+        let check_memory = |further_bytes| {
+            let is_full = self.charged_bytes() >= self.charged_bytes_max.load(Relaxed);
+            if is_full || !log::has_memory(broker, further_bytes) {
+                return Err(LoadError::NoMemory);
+            }
+            Ok(())
+        };
+        // To read the log in vain would fill the memory too.
+        check_memory(0)?;
+        S::load(broker, partition, &check_memory).await
+    }
+
     /// Loads requested partitions and runs their coordinators, until `stop` completes.
     pub(crate) async fn drive<'a>(
         &'a self,
@@ -236,7 +283,7 @@ impl<S: Coordinates> Shards<S> {
     /// Loads a partition and runs its coordinator as long as this node leads it.
     async fn drive_one<'a>(&self, broker: &Arc<Broker>, order: Order<S>, run: Runner<'a, S>) {
         let Order { index, partition, tell } = order;
-        match S::load(broker, &partition).await {
+        match self.load(broker, &partition).await {
             Ok(shard) => {
                 broker.note_success(partition.id(), Attempt::Coordinate);
                 broker.note_success(partition.id(), Attempt::FitMemory);

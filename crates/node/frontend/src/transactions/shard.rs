@@ -21,6 +21,7 @@ use walrus_broker::{
 };
 use walrus_config::Config;
 use walrus_metadata::Feature;
+use walrus_quotas::memory::{self, cost};
 use walrus_replication::{Acks, RollReason, Stored};
 use walrus_transactions::{
     AppendId, At, Coordinator, Effect, History, IDS_MAX, Loader, Markers, Record, TransactionError,
@@ -31,7 +32,7 @@ use super::{logs::CurrentLogs, markers};
 use crate::{
     groups::Groups,
     shards::{
-        Coordinates, LoadError, Unready,
+        Coordinates, LoadError, MemoryCheck, Unready,
         log::{self, REFUSED_AFTER, RewriteError},
     },
 };
@@ -90,6 +91,7 @@ impl Coordinates for Shard {
     fn load<'a>(
         broker: &'a Arc<Broker>,
         partition: &'a Arc<Partition>,
+        check_memory: MemoryCheck<'a>,
     ) -> BoxFuture<'a, Result<Arc<Self>, LoadError>> {
         Box::pin(async move {
             let mut loader = Loader::default();
@@ -109,11 +111,17 @@ impl Coordinates for Shard {
             if last_cut() != cut {
                 return Err(LoadError::Cut);
             }
+            check_memory(0)?;
             if records > 0 {
                 info!(partition = %partition.id(), records, took_ms, "transaction coordinator loaded");
             }
             Ok(Self::begin(broker, partition, loader))
         })
+    }
+
+    fn charged_bytes(&self) -> u64 {
+        let ids = self.look(|coordinator| coordinator.list().len()).unwrap_or(0);
+        cost(ids, memory::TRANSACTIONAL_ID_BYTES)
     }
 
     fn has_resigned(&self) -> bool {
