@@ -34,6 +34,10 @@ pub const TEXT_FRAME_BYTES_MAX: usize = 16 << 20;
 /// a batch.
 pub const BATCH_BYTES_MAX: usize = 32 << 20;
 
+/// A smaller batch is copied out of the buffer in which it has arrived, because that costs less than the
+/// memory that it would keep.
+pub const SHARED_BATCH_BYTES_MIN: usize = 8 << 10;
+
 /// The largest decompressed size of a batch whose records the broker must read.
 pub const INFLATED_BYTES_MAX: usize = 256 << 20;
 

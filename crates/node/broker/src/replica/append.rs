@@ -8,6 +8,7 @@ use walrus_replication::{Append, Position, Refusal, Writer};
 use walrus_types::{
     SegmentId,
     batch::{self, BatchHeader},
+    limits::SHARED_BATCH_BYTES_MIN,
 };
 
 use super::{
@@ -119,14 +120,29 @@ impl Replicas {
 /// has removed some or all records.
 fn judge(batch: Bytes) -> Result<(BatchHeader, Bytes), Refusal> {
     match batch::check_crc(&batch) {
-        Ok(header) if header.batch_bytes == batch.len() => Ok((header, batch)),
+        Ok(header) if header.batch_bytes == batch.len() => Ok((header, for_hot_tail(batch))),
         Ok(_) | Err(_) => Err(Refusal::Malformed),
     }
+}
+
+/// Small messages share the buffer of their connection. One that waits for its file would keep all of
+/// it in memory, and the hot tail counts only the batch.
+fn for_hot_tail(batch: Bytes) -> Bytes {
+    if batch.len() < SHARED_BATCH_BYTES_MIN { Bytes::copy_from_slice(&batch) } else { batch }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_small_batch_does_not_keep_the_buffer_in_which_it_has_arrived() {
+        for (bytes, is_shared) in [(100, false), (SHARED_BATCH_BYTES_MIN, true)] {
+            let arrived = Bytes::from(batch::build(&batch::plain_header(1), &vec![0; bytes]));
+            let (_, kept) = judge(arrived.clone()).unwrap();
+            assert_eq!(kept.as_ptr() == arrived.as_ptr(), is_shared, "{bytes} bytes");
+        }
+    }
 
     #[test]
     fn a_follower_accepts_a_compacted_batch_unless_it_is_damaged() {

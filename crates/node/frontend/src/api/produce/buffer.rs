@@ -6,9 +6,8 @@
 use std::ops::Range;
 
 use bytes::{Buf as _, Bytes, BytesMut};
+use walrus_types::limits::SHARED_BATCH_BYTES_MIN;
 
-/// A smaller batch is copied, because that costs less than the memory that it would keep.
-const KEPT_BYTES_MIN: usize = 8 << 10;
 /// A batch keeps at most this many times its own size in memory. It does so only if the other
 /// batches of its request are rejected by their partitions, or leave the hot tail earlier.
 const KEPT_TIMES_MAX: usize = 8;
@@ -35,12 +34,13 @@ pub(super) fn place_in(frame: &[u8], batch: &[u8]) -> Range<usize> {
 impl Buffer {
     /// `batch_bytes` is the size of all batches that will be taken.
     pub(super) fn of(frame: Bytes, batch_bytes: usize) -> Self {
-        if batch_bytes < KEPT_BYTES_MIN {
+        if batch_bytes < SHARED_BATCH_BYTES_MIN {
             return Self::Shared(frame);
         }
         match frame.try_into_mut() {
             Ok(own) if own.capacity() <= 2 * batch_bytes => {
-                let kept_bytes_min = KEPT_BYTES_MIN.max(own.capacity().div_ceil(KEPT_TIMES_MAX));
+                let kept_bytes_min =
+                    SHARED_BATCH_BYTES_MIN.max(own.capacity().div_ceil(KEPT_TIMES_MAX));
                 Self::Own { rest: own, at: 0, kept_bytes_min }
             }
             Ok(mostly_unused) => Self::Shared(mostly_unused.freeze()),
