@@ -34,11 +34,15 @@ fn document(cluster: &Cluster, path: &str) -> Result<Value> {
     cluster.running_node()?.admin().document(path)
 }
 
-/// The words of the row of a table that begins with one.
-fn row<'a>(shows: &'a str, first: &str) -> Vec<&'a str> {
+/// The words of the rows of all tables that begin with `first`.
+fn rows<'a>(shows: &'a str, first: &str) -> Vec<Vec<&'a str>> {
     let rows = shows.lines().map(|line| line.split([' ', '│']).filter(|word| !word.is_empty()));
-    let rows = rows.map(Iterator::collect::<Vec<_>>);
-    rows.into_iter().find(|words| words.first() == Some(&first)).unwrap_or_default()
+    rows.map(Iterator::collect::<Vec<_>>).filter(|words| words.first() == Some(&first)).collect()
+}
+
+/// The first of them.
+fn row<'a>(shows: &'a str, first: &str) -> Vec<&'a str> {
+    rows(shows, first).into_iter().next().unwrap_or_default()
 }
 
 /// Waits until what is shown is what the nodes tell: both change, so both are looked at anew.
@@ -180,16 +184,19 @@ fn group_and_others(terminal: &mut Terminal, cluster: &Cluster) -> Result<()> {
         // Committed, end, and what is between them.
         row.contains(&"behind") && row.join(" ").contains(" 1 3 2 ")
     })?;
-    // What only nodes know is there, of all three, and of now.
+    // What only nodes know is there, of all three, and of now. The rows of connections begin with a
+    // node too, but their age is that of the connection.
+    let is_fresh = |row: &[&str]| {
+        let age = row.len().checked_sub(2).and_then(|at| row[at].parse::<f64>().ok());
+        age.is_some_and(|seconds| seconds < 3.0)
+    };
     for (key, screen) in [("2", "Nodes"), ("6", "Disks"), ("D", "GC"), ("K", "Clients")] {
         terminal.types(key)?;
         terminal.until(screen, |shows| {
             shows.lines().next().is_some_and(|header| header.contains(screen))
-                && ["n1", "n2", "n3"].iter().all(|node| {
-                    let row = row(shows, node);
-                    let age = row.len().checked_sub(2).and_then(|at| row[at].parse::<f64>().ok());
-                    age.is_some_and(|seconds| seconds < 3.0)
-                })
+                && ["n1", "n2", "n3"]
+                    .iter()
+                    .all(|node| rows(shows, node).iter().any(|row| is_fresh(row)))
         })?;
     }
     terminal.until("the clients as told", |shows| {
