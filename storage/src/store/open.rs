@@ -17,6 +17,7 @@ use super::{
     progress::Progress,
     reached::{self, Ends},
     recovery::{Finished, Recovered, Replay},
+    schedule::TAIL_PARTS,
     segment::{ReadError, Segment},
     shared::{Parts, Shared},
     thread::refresh_reserve,
@@ -124,7 +125,7 @@ fn open_with<D>(
         .map_err(failed("migrating the kept files in", dir))?;
     let (controls, must_save) =
         Controls::recovered(std::mem::take(&mut finished.controls), wal_opened.next);
-    let wake_bytes = config.flush_bytes.min(config.tail_bytes_max / 2);
+    let wake_bytes = config.flush_bytes.min(config.tail_bytes_max / TAIL_PARTS);
     let progress = Progress::new(wake_bytes, finished.last);
     let direct = Arc::new(DirectQueue::new(wal.clone(), finished.last_removal));
     let shared = Arc::new(Shared::new(Parts {

@@ -20,6 +20,9 @@ const ERASURE_DELAY_MAX: Duration = Duration::from_secs(2);
 /// A store counts as busy for at most this long after its last entry.
 const BUSY_MAX: Duration = Duration::from_secs(2);
 
+/// The writer looks at its backlog each time that a further part of the hot tail is filled.
+pub(super) const TAIL_PARTS: u64 = 4;
+
 /// What waits for the writer.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Backlog {
@@ -47,6 +50,8 @@ pub(super) struct Schedule {
     waiting_since: Option<Duration>,
     /// When the writer last went through the waiting segments.
     passed_at: Duration,
+    /// That pass wrote all of them, because the hot tail was nearly full.
+    has_made_room: bool,
     /// Since when something waits for a checkpoint.
     unreleased_since: Option<Duration>,
     /// [`Backlog::logged_bytes`] at the last checkpoint.
@@ -62,6 +67,7 @@ impl Schedule {
             busy_for: Duration::ZERO,
             waiting_since: None,
             passed_at: Duration::ZERO,
+            has_made_room: false,
             unreleased_since: None,
             released_bytes: 0,
         }
@@ -115,22 +121,31 @@ impl Schedule {
         let Backlog { bytes, .. } = self.backlog;
         let age = millis(self.config.flush_age_ms).max(self.delay());
         let is_old = self.now >= self.waiting_since? + age;
-        let which = if is_old || bytes >= self.config.tail_bytes_max / 2 {
+        let StoreConfig { tail_bytes_max, flush_bytes, .. } = self.config;
+        // Each file that is written makes room, so the last quarter is enough for new batches.
+        let needs_memory = bytes >= tail_bytes_max / TAIL_PARTS * (TAIL_PARTS - 1);
+        let which = if is_old || needs_memory {
             self.waiting_since = None;
             Flush::All
-        } else if bytes >= self.config.flush_bytes || self.now >= self.next_pass()? {
+        } else if bytes >= flush_bytes.min(tail_bytes_max / 2) || self.now >= self.next_pass()? {
             Flush::Large
         } else {
             return None;
         };
         self.passed_at = self.now;
+        self.has_made_room = needs_memory;
         Some(which)
     }
 
     /// Whether the writer has to begin a checkpoint now, which writes all segments.
     pub(super) fn take_checkpoint(&mut self) -> bool {
         let Backlog { is_checkpoint_full, logged_bytes, .. } = self.backlog;
-        let log_needs_room = logged_bytes - self.released_bytes >= self.config.checkpoint_bytes;
+        let mut distance = self.config.checkpoint_bytes;
+        if std::mem::take(&mut self.has_made_room) {
+            // All files were just written. A little later, a checkpoint would write them again.
+            distance /= 2;
+        }
+        let log_needs_room = logged_bytes - self.released_bytes >= distance;
         let is_old = self.next_checkpoint().is_some_and(|at| self.now >= at);
         let is_due = is_checkpoint_full || log_needs_room || is_old;
         if is_due {
@@ -219,9 +234,27 @@ mod tests {
 
     #[test]
     fn the_memory_the_log_and_an_erasure_each_end_the_wait() {
-        assert_eq!(written_at_ms(Load { bytes: 4_096, ..LIGHT }), 2_040);
+        assert_eq!(written_at_ms(Load { bytes: 4_096, ..LIGHT }), 3_070);
         assert_eq!(written_at_ms(Load { logged_bytes: 8_192, ..LIGHT }), 4_090);
         assert_eq!(written_at_ms(Load { erasure_waits: true, ..LIGHT }), 2_000);
+    }
+
+    #[test]
+    fn a_checkpoint_that_is_half_due_follows_a_pass_that_had_to_write_everything() {
+        for (waiting_mib, logged_mib, is_taken) in
+            [(24, 32, true), (24, 31, false), (23, 32, false)]
+        {
+            let mut schedule = Schedule::new(StoreConfig::default());
+            let backlog = Backlog {
+                segments: 1_000,
+                bytes: waiting_mib << 20,
+                logged_bytes: logged_mib << 20,
+                ..Backlog::default()
+            };
+            schedule.observe(backlog, Duration::ZERO);
+            assert!(schedule.take_pass().is_some());
+            assert_eq!(schedule.take_checkpoint(), is_taken, "{waiting_mib} {logged_mib}");
+        }
     }
 
     #[test]
