@@ -122,7 +122,7 @@ impl DataDir {
         make_dir(root)?;
         make_dir(&dir)?;
         let lock = hold(&dir)?;
-        let marks = Marks::of_node(&dir);
+        let marks = Marks::for_start(&dir)?;
         let identity = match (identity_in(&dir), &marks) {
             (Ok(Some(identity)), None) => identity,
             (Ok(Some(identity)), Some(marks))

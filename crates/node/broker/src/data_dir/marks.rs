@@ -4,14 +4,21 @@
 //! disk's segments, and that of a write-ahead log on a device of its own. The newest copy says which
 //! copy each of the others has had, so the directories are witnesses for each other (M22).
 
-use std::{collections::BTreeMap, io, path::Path};
+use std::{
+    collections::BTreeMap,
+    io,
+    path::{Path, PathBuf},
+};
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use walrus_controller::history::{Mark, Past};
 use walrus_types::{BrokerEpoch, ClusterId, ReplicaId, planted};
 
-use super::slots::{Found, SlotFile};
+use super::{
+    DataDirError,
+    slots::{Found, SlotFile},
+};
 
 /// A slot has room for the copies on the greatest number of disks.
 const FILE: SlotFile = SlotFile { name: "marks", slot_bytes: 8 << 10 };
@@ -102,9 +109,28 @@ impl Marks {
 
     /// The newer one of the two copies in the directory of a node.
     pub fn of_node(dir: &Path) -> Option<Self> {
+        Self::newest(copies_in(dir).map(|place| Self::read(&place)))
+    }
+
+    /// The same for a start. Without a copy that only could not be flushed, the node would take its
+    /// directory for an old one.
+    pub(super) fn for_start(dir: &Path) -> Result<Option<Self>, DataDirError> {
+        let mut copies = Vec::new();
+        for place in copies_in(dir) {
+            let found = Self::read(&place);
+            if let Found::NotFlushed(kind) = found {
+                let path = place.join(FILE.name);
+                return Err(DataDirError::Io { what: "flush", path, error: kind.into() });
+            }
+            copies.push(found);
+        }
+        Ok(Self::newest(copies))
+    }
+
+    fn newest(copies: impl IntoIterator<Item = Found<Self>>) -> Option<Self> {
         let mut newest: Option<Self> = None;
-        for place in [dir.to_owned(), dir.join("user_data")] {
-            let Found::Intact(_, copy) = Self::read(&place) else { continue };
+        for found in copies {
+            let Found::Intact(_, copy) = found else { continue };
             let is_newer =
                 |known: &Self| known.owner == copy.owner && known.sequence < copy.sequence;
             if newest.as_ref().is_none_or(is_newer) {
@@ -174,7 +200,9 @@ impl Marks {
         match (place, found) {
             _ if planted::is("own-disks-no-witnesses") => false,
             // A log that has moved gets a new directory, and a missing log is noticed without this.
-            (Place::Node, _) | (_, Found::Damaged) | (Place::Log(_), Found::Missing) => false,
+            (Place::Node, _)
+            | (_, Found::Damaged | Found::NotFlushed(_))
+            | (Place::Log(_), Found::Missing) => false,
             (_, Found::Missing) => true,
             (_, Found::Intact(sequence, _)) => sequence < durable,
         }
@@ -187,4 +215,8 @@ impl Marks {
     pub(crate) fn write(&self, dir: &Path) -> io::Result<()> {
         FILE.write(dir, self.sequence, self)
     }
+}
+
+fn copies_in(dir: &Path) -> [PathBuf; 2] {
+    [dir.to_owned(), dir.join("user_data")]
 }

@@ -26,6 +26,8 @@ pub(crate) enum Found<T> {
     Missing,
     /// Neither slot can be read.
     Damaged,
+    /// It has a value, which a power cut may still take away.
+    NotFlushed(io::ErrorKind),
     /// The newest value with its sequence number.
     Intact(u64, T),
 }
@@ -58,7 +60,8 @@ impl SlotFile {
             .and_then(|()| fs::sync_dir(dir));
         match (flushed, postcard::from_bytes(&slot.body)) {
             (Ok(()), Ok(value)) => Found::Intact(slot.sequence, value),
-            _ => Found::Damaged,
+            (Err(error), Ok(_)) => Found::NotFlushed(error.kind()),
+            (_, Err(_)) => Found::Damaged,
         }
     }
 

@@ -25,7 +25,7 @@ const WITNESSED: SlotFile = SlotFile { name: "witnessed", slot_bytes: 40 << 10 }
 pub(super) fn read_remembered(dir: &Path) -> BTreeMap<StorageId, Mark> {
     match WITNESSED.read(dir) {
         Found::Intact(_, remembered) => remembered,
-        Found::Missing | Found::Damaged => BTreeMap::new(),
+        Found::Missing | Found::Damaged | Found::NotFlushed(_) => BTreeMap::new(),
     }
 }
 
@@ -68,7 +68,9 @@ impl History {
             if newest.is_set_back(*place, found) {
                 let what = match found {
                     Found::Missing => "lacks the file marks, so it may be older than it was",
-                    Found::Damaged | Found::Intact(..) => "is older than its other directories",
+                    Found::Damaged | Found::NotFlushed(_) | Found::Intact(..) => {
+                        "is older than its other directories"
+                    }
                 };
                 let why = format!("{} {what}", path.display());
                 doubt.add(Doubt::of_records(why));
