@@ -6,6 +6,7 @@
 //! Only a node that was started with test hooks uses it; others have no cost.
 
 use std::{
+    collections::VecDeque,
     io,
     num::NonZeroU64,
     os::fd::BorrowedFd,
@@ -17,7 +18,9 @@ use std::{
 
 use parking_lot::Mutex;
 
-use super::{AlignedBuffer, DirEntry, Disk, DiskFile, GroupWriter, GroupWritten, OpenMode, Waker};
+use super::{
+    AlignedBuffer, DirEntry, Disk, DiskFile, GroupWriter, GroupWritten, OpenMode, Waker, flush,
+};
 
 /// The faults of a disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -178,6 +181,10 @@ impl Disk for FaultyDisk {
         self.disk.sync_files(files)
     }
 
+    fn sync_side_by_side(&self, files: &[Arc<dyn DiskFile>]) -> Vec<io::Result<()>> {
+        flush::side_by_side(files)
+    }
+
     fn free_bytes(&self, dir: &Path) -> io::Result<u64> {
         Ok(self.faults.free(self.disk.free_bytes(dir)?))
     }
@@ -192,7 +199,12 @@ impl Disk for FaultyDisk {
 
     fn group_writer(&self, files: &[PathBuf], depth: usize) -> io::Result<Box<dyn GroupWriter>> {
         let writer = self.disk.group_writer(files, depth)?;
-        Ok(Box::new(FaultyWriter { writer, faults: self.faults, held: Vec::new() }))
+        Ok(Box::new(FaultyWriter {
+            writer,
+            faults: self.faults,
+            held: VecDeque::new(),
+            overlaps: false,
+        }))
     }
 }
 
@@ -252,7 +264,9 @@ struct FaultyWriter {
     writer: Box<dyn GroupWriter>,
     faults: &'static DiskFaults,
     /// Groups that are written when the slow flush ends.
-    held: Vec<Held>,
+    held: VecDeque<Held>,
+    /// Whether each group has a delay of its own. Otherwise the thread sleeps for all together.
+    overlaps: bool,
 }
 
 /// The arguments of a delayed [`GroupWriter::submit`].
@@ -263,6 +277,21 @@ struct Held {
     buffer: AlignedBuffer,
     bytes: usize,
     at: u64,
+    due: Instant,
+}
+
+impl FaultyWriter {
+    /// Passes on the groups whose delay is over, and returns the time until the next one is due.
+    fn pass_on(&mut self) -> io::Result<Option<Duration>> {
+        if !self.overlaps && !self.held.is_empty() {
+            self.faults.delay();
+        }
+        let now = Instant::now();
+        while let Some(held) = self.held.pop_front_if(|held| !self.overlaps || held.due <= now) {
+            self.writer.submit(held.ticket, held.file, held.buffer, held.bytes, held.at)?;
+        }
+        Ok(self.held.front().map(|held| held.due - now))
+    }
 }
 
 impl GroupWriter for FaultyWriter {
@@ -279,10 +308,11 @@ impl GroupWriter for FaultyWriter {
         at: u64,
     ) -> io::Result<()> {
         self.faults.write(bytes);
-        if self.faults.get().flush_delay.is_zero() && self.held.is_empty() {
+        let delay = self.faults.get().flush_delay;
+        if delay.is_zero() && self.held.is_empty() {
             return self.writer.submit(ticket, file, buffer, bytes, at);
         }
-        self.held.push(Held { ticket, file, buffer, bytes, at });
+        self.held.push_back(Held { ticket, file, buffer, bytes, at, due: Instant::now() + delay });
         Ok(())
     }
 
@@ -292,20 +322,24 @@ impl GroupWriter for FaultyWriter {
         finished: &mut Vec<GroupWritten>,
         at_most: Option<Duration>,
     ) -> io::Result<()> {
-        if !self.held.is_empty() {
-            self.faults.delay();
-            for Held { ticket, file, buffer, bytes, at } in self.held.drain(..) {
-                self.writer.submit(ticket, file, buffer, bytes, at)?;
-            }
-        }
+        let next_due = self.pass_on()?;
         let before = finished.len();
-        self.writer.wait(finished, at_most)?;
+        self.writer.wait(finished, at_most.into_iter().chain(next_due).min())?;
         if finished.len() > before && self.faults.take_failure() {
             for group in &mut finished[before..] {
                 group.result = Err(failed());
             }
         }
         Ok(())
+    }
+
+    fn can_overlap(&self) -> bool {
+        self.writer.can_overlap()
+    }
+
+    fn set_overlap(&mut self, overlaps: bool) {
+        self.overlaps = overlaps;
+        self.writer.set_overlap(overlaps);
     }
 
     fn waker(&self) -> Arc<dyn Waker> {

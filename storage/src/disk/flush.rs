@@ -12,11 +12,13 @@ use std::{
         fd::{AsFd as _, BorrowedFd},
         unix::fs::MetadataExt as _,
     },
+    panic::resume_unwind,
     path::{Path, PathBuf},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
+    thread,
 };
 
 use rustix::{
@@ -28,6 +30,8 @@ use super::{DiskFile, descriptors::when_free, writeback};
 
 /// From this number of files on, one flush of the file system is cheaper than one for each.
 const AT_ONCE_MIN: usize = 4;
+/// The most threads that flush files side by side.
+const SIDE_BY_SIDE_MAX: usize = 16;
 
 /// The file systems (ext2 to ext4, XFS, Btrfs, F2FS, ZFS, tmpfs) where `syncfs` makes durable what
 /// a flush of each file would. On others it may leave bytes in a server or a lower layer.
@@ -50,6 +54,28 @@ pub(super) fn files(files: &[Arc<dyn DiskFile>]) -> io::Result<()> {
         file.sync()?;
     }
     Ok(())
+}
+
+/// Flushes each file in a thread of its own. This is for slow disks, where starting a thread costs
+/// little beside a flush.
+pub(super) fn side_by_side(files: &[Arc<dyn DiskFile>]) -> Vec<io::Result<()>> {
+    let mut results = Vec::with_capacity(files.len());
+    for together in files.chunks(SIDE_BY_SIDE_MAX) {
+        thread::scope(|scope| {
+            let mut threads = Vec::with_capacity(together.len());
+            for file in together {
+                let builder = thread::Builder::new().name("walrus-flush".into());
+                threads.push(builder.spawn_scoped(scope, || file.sync()));
+            }
+            for (file, spawned) in together.iter().zip(threads) {
+                results.push(match spawned {
+                    Ok(thread) => thread.join().unwrap_or_else(|panic| resume_unwind(panic)),
+                    Err(_no_thread) => file.sync(),
+                });
+            }
+        });
+    }
+    results
 }
 
 /// A directory that is open. It can be flushed even if it is removed in the meantime.

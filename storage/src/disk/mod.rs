@@ -145,6 +145,12 @@ pub trait Disk: fmt::Debug + Send + Sync + 'static {
     /// The error of the file system; any of the files may or may not be durable then.
     fn sync_files(&self, files: &[Arc<dyn DiskFile>]) -> io::Result<()>;
 
+    /// Flushes each of `files` by itself, and returns the results in their order. Where the system
+    /// allows it, the flushes overlap.
+    fn sync_side_by_side(&self, files: &[Arc<dyn DiskFile>]) -> Vec<io::Result<()>> {
+        files.iter().map(|file| file.sync()).collect()
+    }
+
     /// The free space of the file system that holds `dir`.
     ///
     /// # Errors
@@ -311,6 +317,15 @@ pub trait GroupWriter: fmt::Debug + Send {
         finished: &mut Vec<GroupWritten>,
         at_most: Option<Duration>,
     ) -> io::Result<()>;
+
+    /// Whether [`GroupWriter::set_overlap`] has an effect.
+    fn can_overlap(&self) -> bool {
+        false
+    }
+
+    /// Lets each following write become durable by itself, so that no call waits for a flush. Only
+    /// the thread that owns the writer may submit them.
+    fn set_overlap(&mut self, _overlaps: bool) {}
 
     /// Lets another thread end a [`GroupWriter::wait`].
     fn waker(&self) -> Arc<dyn Waker>;

@@ -116,6 +116,10 @@ impl Disk for RealDisk {
         flush::files(files)
     }
 
+    fn sync_side_by_side(&self, files: &[Arc<dyn DiskFile>]) -> Vec<io::Result<()>> {
+        flush::side_by_side(files)
+    }
+
     fn free_bytes(&self, dir: &Path) -> io::Result<u64> {
         let found = statvfs(dir)?;
         Ok(found.f_bavail.saturating_mul(found.f_frsize))

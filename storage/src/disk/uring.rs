@@ -2,10 +2,11 @@
 //!
 //! Writes bypass the page cache (O_DIRECT). The thread makes completed writes durable with one
 //! fdatasync, while later writes continue. On two busy processors this acknowledged two to four times
-//! as much as RWF_DSYNC, whose flush waits until a kernel worker is scheduled; on an idle machine
-//! both were equal. Drain flags can hang on such rings and are never used.
+//! as much as RWF_DSYNC, whose flush waits until a kernel worker is scheduled. Only on a slow disk,
+//! where flushes overlap, does each write have that flag, and the thread then never blocks on the disk.
+//! Drain flags can hang on such rings and are never used.
 //!
-//! A small group that finds the ring idle is written with pwrite, which any thread may do.
+//! On a fast disk, a small group that finds the ring idle is written with pwrite, which any thread may do.
 //! Another thread ends a wait through an eventfd that the ring polls.
 //!
 //! The unsafe code passes pointers into buffers to the kernel. A [`Lent`] owns each such buffer
@@ -32,7 +33,7 @@ use std::{
 use io_uring::{IoUring, cqueue, opcode, squeue, types};
 use rustix::{
     event::{EventfdFlags, eventfd},
-    fs::fdatasync,
+    fs::{OFlags, fcntl_getfl, fdatasync},
     io::Errno,
 };
 
@@ -54,6 +55,10 @@ pub(super) struct UringWriter {
     wake_flag: Arc<EventFlag>,
     /// A poll of the eventfd is on the ring.
     polling: bool,
+    /// All files bypass the page cache. With the cache, the failure of one write may be reported to
+    /// the flush of another, so flushes must not overlap.
+    is_direct: bool,
+    overlaps: bool,
 }
 
 /// A group that is written and not yet flushed.
@@ -88,6 +93,8 @@ struct Lent {
     bytes: usize,
     /// The number of bytes that completions have reported as written.
     written: usize,
+    /// Its completion means that it is durable.
+    flushes: bool,
 }
 
 impl Lent {
@@ -120,6 +127,7 @@ impl Lent {
         let length = u32::try_from(rest.len()).expect("a group is at most 1 GiB");
         opcode::Write::new(types::Fd(file.as_raw_fd()), rest.as_ptr(), length)
             .offset(self.at + self.written as u64)
+            .rw_flags(if self.flushes { libc::RWF_DSYNC } else { 0 })
             .build()
             .user_data(self.ticket)
     }
@@ -148,6 +156,8 @@ impl UringWriter {
             written: Vec::with_capacity(depth),
             wake_flag: Arc::new(EventFlag::new()?),
             polling: false,
+            is_direct: true,
+            overlaps: false,
         };
         files.iter().try_for_each(|path| writer.add_file(path))?;
         Ok(writer)
@@ -178,10 +188,12 @@ impl UringWriter {
                 Some(result) => {
                     let lent = self.lent.swap_remove(place);
                     let file = lent.file;
+                    let needs_flush = result.is_ok() && !lent.flushes;
                     let buffer = lent.reclaim(ticket);
-                    match result {
-                        Ok(()) => self.written.push(Written { ticket, file, buffer }),
-                        Err(_) => finished.push(GroupWritten { ticket, buffer, result }),
+                    if needs_flush {
+                        self.written.push(Written { ticket, file, buffer });
+                    } else {
+                        finished.push(GroupWritten { ticket, buffer, result });
                     }
                 }
                 None => self.push(place)?,
@@ -208,7 +220,9 @@ impl UringWriter {
 
 impl GroupWriter for UringWriter {
     fn add_file(&mut self, path: &Path) -> io::Result<()> {
-        self.files.push(direct::open(path)?);
+        let file = direct::open(path)?;
+        self.is_direct &= fcntl_getfl(&file)?.contains(OFlags::DIRECT);
+        self.files.push(file);
         Ok(())
     }
 
@@ -221,13 +235,14 @@ impl GroupWriter for UringWriter {
         at: u64,
     ) -> io::Result<()> {
         assert!(ticket != WAKE && bytes <= buffer.len(), "ticket {ticket}, {bytes} bytes");
-        if self.lent.is_empty() && bytes <= SMALL_GROUP_BYTES {
+        let flushes = self.overlaps && self.is_direct;
+        if !flushes && self.lent.is_empty() && bytes <= SMALL_GROUP_BYTES {
             self.files[file].write_all_at(&buffer[..bytes], at)?;
             self.written.push(Written { ticket, file, buffer });
             return Ok(());
         }
         let buffer = ManuallyDrop::new(buffer);
-        self.lent.push(Lent { buffer, ticket, file, at, bytes, written: 0 });
+        self.lent.push(Lent { buffer, ticket, file, at, bytes, written: 0, flushes });
         if let Err(refused) = self.push(self.lent.len() - 1) {
             // It never reached the ring, so it has no completion.
             self.lent.pop();
@@ -261,6 +276,14 @@ impl GroupWriter for UringWriter {
         self.take(finished)?;
         self.flush(finished);
         Ok(())
+    }
+
+    fn can_overlap(&self) -> bool {
+        self.is_direct
+    }
+
+    fn set_overlap(&mut self, overlaps: bool) {
+        self.overlaps = overlaps;
     }
 
     fn waker(&self) -> Arc<dyn Waker> {

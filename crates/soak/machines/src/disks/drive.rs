@@ -341,10 +341,7 @@ impl Access {
 
 /// Counts the time of each flush in `flushes` from `now`. So together they take as long as the
 /// slowest one, as with the `syncfs` that the real disk uses for many files.
-pub(super) fn flush_together(
-    now: Duration,
-    flushes: impl FnOnce() -> io::Result<()>,
-) -> io::Result<()> {
+pub(super) fn flush_together<T>(now: Duration, flushes: impl FnOnce() -> T) -> T {
     FLUSHES_BEGAN.set(Some(now));
     let result = flushes();
     FLUSHES_BEGAN.set(None);

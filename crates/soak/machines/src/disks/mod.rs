@@ -168,6 +168,12 @@ impl Disk for Mounts {
         drive::flush_together(self.timeline.now(), || files.iter().try_for_each(|file| file.sync()))
     }
 
+    fn sync_side_by_side(&self, files: &[Arc<dyn DiskFile>]) -> Vec<io::Result<()>> {
+        drive::flush_together(self.timeline.now(), || {
+            files.iter().map(|file| file.sync()).collect()
+        })
+    }
+
     fn free_bytes(&self, dir: &Path) -> io::Result<u64> {
         Ok(self.file_system(dir)?.free_bytes)
     }

@@ -102,6 +102,10 @@ impl GroupWriter for Writer {
         }
     }
 
+    fn can_overlap(&self) -> bool {
+        true
+    }
+
     fn waker(&self) -> Arc<dyn Waker> {
         Arc::<WakeFlag>::clone(&self.wake_flag)
     }
