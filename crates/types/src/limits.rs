@@ -38,6 +38,17 @@ pub const BATCH_BYTES_MAX: usize = 32 << 20;
 /// memory that it would keep.
 pub const SHARED_BATCH_BYTES_MIN: usize = 8 << 10;
 
+/// A larger batch keeps at most this many times its own size in memory. It does so only if the other
+/// batches of its buffer are rejected, or leave the hot tail earlier.
+const KEPT_TIMES_MAX: usize = 8;
+
+/// Whether a batch has to be copied out of its buffer before a store gets it. The store itself copies
+/// those below [`SHARED_BATCH_BYTES_MIN`].
+#[must_use]
+pub const fn keeps_too_much(batch_bytes: usize, buffer_bytes: usize) -> bool {
+    batch_bytes >= SHARED_BATCH_BYTES_MIN && batch_bytes < buffer_bytes.div_ceil(KEPT_TIMES_MAX)
+}
+
 /// The largest decompressed size of a batch whose records the broker must read.
 pub const INFLATED_BYTES_MAX: usize = 256 << 20;
 

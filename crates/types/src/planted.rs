@@ -91,9 +91,12 @@ pub const OF_DAMAGED_FILES: [(&str, &str); 28] = [
     ("witness-forgets", "a node does not save what it knows of the drives of the others"),
 ];
 
-/// Bugs in what saves work on idle partitions.
-const OF_SCALE: [(&str, &str); 1] =
-    [("wake-up-lost", "a partition with new records does not wake its fetch session")];
+/// Bugs in what saves work with many partitions, and time on slow disks.
+const OF_SCALE: [(&str, &str); 3] = [
+    ("wake-up-lost", "a partition with new records does not wake its fetch session"),
+    ("ack-out-of-order", "a group of the write-ahead log counts as durable before earlier ones"),
+    ("receipt-shared", "all batches of a request get the outcome of one of them"),
+];
 
 /// Bugs that only slow or overloaded machines show.
 const OF_OVERLOAD: [(&str, &str); 6] = [

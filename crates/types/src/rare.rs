@@ -42,6 +42,7 @@ branches! {
     WalHeaderRepaired: "the damaged header of a WAL file is written again",
     WalFileMissing: "a missing WAL file is created again",
     WalGroupDamaged: "recovery salvages entries from a damaged part of the WAL",
+    WalFlushesOverlap: "the flushes of a slow disk begin to overlap",
     WalFailed: "a write or a flush of the WAL fails",
     ReplayDamagedBatch: "the replay finds a batch whose WAL entry is damaged",
     ReplayDirectBatch: "the replay finds a batch that was written straight to its file",

@@ -166,11 +166,11 @@ pub(crate) fn mark() -> Entry {
     entry(MARK, &[], Bytes::new())
 }
 
-fn of_segment(kind: u8, segment: SegmentId, mut head: Vec<u8>, body: Bytes) -> Entry {
+fn of_segment(kind: u8, segment: SegmentId, mut head: EntryHead, body: Bytes) -> Entry {
     if segment.revision > 0 {
         head.extend_from_slice(&segment.revision.to_le_bytes());
     }
-    entry(kind, &head, body)
+    Entry { kind, head, body }
 }
 
 fn entry(kind: u8, head: &[u8], body: Bytes) -> Entry {
@@ -181,8 +181,8 @@ const fn nowhere(segment: SegmentId) -> Spot {
     Spot { offset: segment.base, position: 0, max_before: TimestampMs::NONE }
 }
 
-fn place(segment: SegmentId, spot: Spot) -> Vec<u8> {
-    let mut head = Vec::with_capacity(HEAD_BYTES_MAX);
+fn place(segment: SegmentId, spot: Spot) -> EntryHead {
+    let mut head = EntryHead::new(&[]);
     head.extend_from_slice(segment.partition.topic.0.as_bytes());
     head.extend_from_slice(&segment.partition.partition.0.to_le_bytes());
     head.extend_from_slice(&segment.base.0.to_le_bytes());
@@ -190,7 +190,7 @@ fn place(segment: SegmentId, spot: Spot) -> Vec<u8> {
     head.extend_from_slice(&spot.position.to_le_bytes());
     head.extend_from_slice(&spot.offset.0.to_le_bytes());
     head.extend_from_slice(&spot.max_before.0.to_le_bytes());
-    debug_assert_eq!(head.len(), PLACE_BYTES);
+    debug_assert_eq!(head.as_slice().len(), PLACE_BYTES);
     head
 }
 

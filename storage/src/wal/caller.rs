@@ -133,7 +133,7 @@ impl Callers {
             let id = run.as_ref().map_or(0, |run| run.id);
             let is_alone = self.last.swap(id, Ordering::Relaxed) == id;
             let Some(run) = run else { return false };
-            if !is_eligible || !self.is_watched.load(Ordering::SeqCst) {
+            if !is_eligible {
                 return false;
             }
             let Some(log) = self.log.get().and_then(Weak::upgrade) else { return false };

@@ -13,7 +13,7 @@ pub struct WalConfig {
     pub files: u32,
     /// The greatest size of a group, unless it has a single larger entry. 4 KiB ..= 64 MiB.
     pub group_bytes_max: usize,
-    /// The number of groups that are written at once. 1 ..= 16.
+    /// The most groups that are written at once. 1 ..= 16. A fast disk gets two at most.
     pub groups_in_flight: usize,
     /// The bytes that may wait for a group. At the limit appends return
     /// [`AppendRefused::Full`](super::AppendRefused::Full).
@@ -30,7 +30,7 @@ impl Default for WalConfig {
             file_bytes: 32 << 20,
             files: 16,
             group_bytes_max: 1 << 20,
-            groups_in_flight: 2,
+            groups_in_flight: 8,
             queue_bytes_max: 64 << 20,
             idle_mark_ms: 50,
         }

@@ -244,6 +244,11 @@ impl Core {
         if self.shape.file_of(next) >= self.files_ready {
             return Err(Turn::Blocked(Blocked::Filling));
         }
+        // Recovery looks for torn groups only in the files next to the log's end.
+        let first_of_turn = self.turns.back().map_or(self.next, |(_, first)| *first);
+        if self.flights.front().is_some_and(|oldest| oldest.lsn < first_of_turn) {
+            return Err(Turn::Blocked(Blocked::Flights));
+        }
         let Some(needed) = self.released_before_turn(next) else { return Ok(()) };
         if self.released_durable >= needed {
             return Ok(());

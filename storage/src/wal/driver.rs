@@ -14,11 +14,12 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{
-    Done, Lsn, WalFailed, WalFault,
+    Completion, Lsn, WalFailed, WalFault,
     caller::{Log, OnHang, WATCH},
+    completion,
     core::{Blocked, Core, Plan},
     format,
-    gather::{Gather, Wait},
+    overlap::{Overlap, SLOW_FLUSH, Start},
     ring::path_of,
     shared::{Shared, Waiting},
 };
@@ -30,9 +31,6 @@ use crate::{
 /// Larger groups get a buffer of huge pages, which takes all its memory at once.
 const SMALL_BYTES: usize = 128 << 10;
 
-/// After a longer flush, callers do not wait for the next.
-const QUICK_FLUSH: Duration = Duration::from_millis(1);
-
 /// A group in flight, with the `done` of each entry.
 struct Flight {
     lsn: Lsn,
@@ -41,7 +39,7 @@ struct Flight {
     bytes: u64,
     /// The group records those below as released.
     released: Lsn,
-    dones: Vec<Done>,
+    dones: Vec<Completion>,
     begun: Instant,
 }
 
@@ -49,9 +47,18 @@ struct Flight {
 #[derive(Clone, Copy, Default)]
 struct LastGroup {
     entries: usize,
-    /// The entries that waited when it became durable.
-    waiting: usize,
     flush_time: Duration,
+}
+
+/// Why no further group begins now.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Pause {
+    /// No entry waits.
+    Idle,
+    /// Entries wait for the disk, or for room in the ring.
+    Blocked,
+    /// The next group keeps its distance to the last one.
+    For(Duration),
 }
 
 /// Drives one log.
@@ -69,7 +76,7 @@ pub(crate) struct Driver {
     flights: VecDeque<Flight>,
     finished: Vec<GroupWritten>,
     failed: Option<WalFailed>,
-    gather: Gather,
+    overlap: Overlap,
     last_group: LastGroup,
     idle_since: Instant,
 }
@@ -102,7 +109,9 @@ impl Threaded {
 impl Log for Threaded {
     fn write(&self, on_hang: &OnHang) -> bool {
         let Some(mut driver) = self.driver.try_lock() else { return false };
-        let is_quick = driver.last_group.flush_time < QUICK_FLUSH;
+        // Only the log's thread may begin groups that overlap.
+        let is_quick =
+            driver.last_group.flush_time < SLOW_FLUSH && driver.overlap.flush_time().is_none();
         if !is_quick || !self.shared.callers.is_watched.load(Ordering::SeqCst) {
             return false;
         }
@@ -155,7 +164,7 @@ impl Driver {
             flights: VecDeque::new(),
             finished: Vec::new(),
             failed: None,
-            gather: Gather::default(),
+            overlap: Overlap::default(),
             last_group: LastGroup::default(),
             idle_since: Instant::now(),
         }
@@ -165,17 +174,16 @@ impl Driver {
     /// has failed.
     fn work(&mut self, idle_mark: Duration) -> Option<Duration> {
         loop {
-            let held = self.begin_all();
+            let pause = self.begin_all();
             if self.failed.is_some() {
                 return None;
             }
-            if held == Blocked::Idle && !self.shared.request_wake() {
+            if pause == Pause::Idle && !self.shared.request_wake() {
                 continue;
             }
             if self.core.in_flight() > 0 {
-                if self.complete(None) {
-                    self.await_writers(self.idle_since);
-                }
+                let at_most = if let Pause::For(time) = pause { Some(time) } else { None };
+                self.complete(at_most);
                 continue;
             }
             let closing = self.shared.is_closing();
@@ -194,26 +202,20 @@ impl Driver {
         }
     }
 
-    /// Lets the writers of the last group append again before the next one begins.
-    fn await_writers(&mut self, since: Instant) {
-        if !self.flights.is_empty() {
-            return;
-        }
-        let last = self.last_group;
-        let wait = self.gather.after(last.entries, last.waiting, last.flush_time);
-        let Some(Wait { entries, at_most }) = wait else { return };
-        while self.waiting.len() < entries && since.elapsed() < at_most {
-            std::thread::yield_now();
-            self.shared.take(&mut self.waiting);
-        }
-        self.gather.ended(self.waiting.len() >= entries);
-    }
-
     /// Begins groups until none can begin, and returns why.
-    pub(crate) fn begin_all(&mut self) -> Blocked {
+    fn begin_all(&mut self) -> Pause {
         loop {
-            if let Err(held) = self.begin() {
-                return held;
+            let plan = match self.plan() {
+                Ok(plan) => plan,
+                Err(Blocked::Idle) => return Pause::Idle,
+                Err(_) => return Pause::Blocked,
+            };
+            let since_last = self.flights.back().map_or(Duration::MAX, |last| last.begun.elapsed());
+            let is_full = plan.entries < self.waiting.len();
+            match self.overlap.start(self.flights.len(), since_last, is_full) {
+                Start::Now => self.write(plan),
+                Start::After(time) => return Pause::For(time),
+                Start::AfterFlush => return Pause::Blocked,
             }
         }
     }
@@ -275,7 +277,7 @@ impl Driver {
         if planted::is("ack-before-flush") {
             let flight = self.flights.back_mut().expect("it was just pushed");
             for done in std::mem::take(&mut flight.dones) {
-                done(Ok(lsn));
+                done.report(Ok(lsn));
             }
         }
         self.shared.eraser.writing(lsn, begun.file, begun.at..begun.at + plan.bytes);
@@ -285,9 +287,8 @@ impl Driver {
         }
     }
 
-    /// Waits for the disk or a wake-up, and calls `done` for durable entries. Returns whether a
-    /// group has completed.
-    pub(crate) fn complete(&mut self, at_most: Option<Duration>) -> bool {
+    /// Waits for the disk or a wake-up, and calls `done` for durable entries.
+    pub(crate) fn complete(&mut self, at_most: Option<Duration>) {
         let mut finished = std::mem::take(&mut self.finished);
         if let Err(source) = self.writer.wait(&mut finished, at_most) {
             self.fail(WalFault::Wait(source));
@@ -307,10 +308,16 @@ impl Driver {
         if any {
             self.idle_since = Instant::now();
         }
-        any
     }
 
     fn written(&mut self, lsn: Lsn) {
+        if planted::is("ack-out-of-order")
+            && let Some(flight) = self.flights.iter_mut().find(|flight| flight.lsn == lsn)
+        {
+            for done in std::mem::take(&mut flight.dones) {
+                done.report(Ok(lsn));
+            }
+        }
         let durable = self.core.written(lsn);
         while self.flights.front().is_some_and(|flight| flight.lsn <= durable) {
             let flight = self.flights.pop_front().expect("it was just seen");
@@ -324,15 +331,26 @@ impl Driver {
             }
             self.show();
             self.shared.eraser.durable(flight.released);
-            self.shared.take(&mut self.waiting);
-            self.last_group = LastGroup {
-                entries: flight.dones.len(),
-                waiting: self.waiting.len(),
-                flush_time: flight.begun.elapsed(),
-            };
-            for done in flight.dones {
-                done(Ok(flight.lsn));
-            }
+            self.last_group =
+                LastGroup { entries: flight.dones.len(), flush_time: flight.begun.elapsed() };
+            self.adapt_to(self.last_group.flush_time);
+            completion::report_group(flight.dones, flight.lsn);
+        }
+    }
+
+    fn adapt_to(&mut self, flush_time: Duration) {
+        if !self.writer.can_overlap() {
+            return;
+        }
+        let before = self.overlap.flush_time();
+        self.overlap.flushed(flush_time);
+        let now = self.overlap.flush_time();
+        if before.is_none() && now.is_some() {
+            walrus_types::rare::Branch::WalFlushesOverlap.reached();
+        }
+        if now != before {
+            self.writer.set_overlap(now.is_some());
+            self.shared.seen.lock().overlapping_flush = now;
         }
     }
 
@@ -376,7 +394,7 @@ impl Driver {
             waiting.done
         });
         for done in under_way.chain(waiting) {
-            done(Err(failed.clone()));
+            done.report(Err(failed.clone()));
         }
     }
 

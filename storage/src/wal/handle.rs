@@ -11,8 +11,8 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{
-    AppendRefused, Done, Entry, Erasure, Lsn, Replayed, WalConfig, WalFailed, WalOpenError,
-    WalOpened, WalStats,
+    AppendRefused, Completion, Done, Entry, Erasure, Lsn, Replayed, WalConfig, WalFailed,
+    WalOpenError, WalOpened, WalStats,
     driver::{Driver, Threaded},
     fill,
     open::{self, Opened},
@@ -98,7 +98,7 @@ impl Wal {
     /// # Panics
     /// When the entry's kind is below [`KIND_FIRST`](super::KIND_FIRST).
     pub fn append(&self, entry: Entry, done: Done) -> Result<(), AppendRefused> {
-        self.append_over(entry, done, 0)
+        self.append_over(entry, Completion::new(done), 0)
     }
 
     /// As [`Wal::append`] for a few small entries, which are queued in one step so that they do not
@@ -110,14 +110,15 @@ impl Wal {
         for (entry, _) in &entries {
             self.admit(entry, 0, usize::MAX)?;
         }
-        self.append_admitted(entries).map_err(|(failed, _)| AppendRefused::Failed(failed))
+        let entries = entries.into_iter().map(|(entry, done)| (entry, Completion::new(done)));
+        self.append_admitted(entries.collect()).map_err(|(failed, _)| AppendRefused::Failed(failed))
     }
 
     /// As [`Wal::append`], with `over_bytes` more room in the queue.
     pub(crate) fn append_over(
         &self,
         entry: Entry,
-        done: Done,
+        done: Completion,
         over_bytes: usize,
     ) -> Result<(), AppendRefused> {
         self.inner.shared.append(entry, done, over_bytes)
@@ -172,6 +173,11 @@ impl Wal {
     #[must_use]
     pub fn stats(&self) -> WalStats {
         self.inner.shared.stats()
+    }
+
+    /// The time of a flush, if the disk is slow and serves flushes side by side.
+    pub(crate) fn overlapping_flush(&self) -> Option<Duration> {
+        self.inner.shared.seen.lock().overlapping_flush
     }
 
     /// Creates all files now, instead of when they are needed.

@@ -10,9 +10,10 @@
 //! An entry is a kind, a short head and a body. The WAL does not interpret them.
 //!
 //! `core.rs` has the rules, `format.rs` the byte format, and `recover.rs` the recovery after a
-//! restart. `erase.rs` overwrites released groups on request.
+//! restart. `overlap.rs` adapts to slow flushes. `erase.rs` overwrites released groups on request.
 
 mod caller;
+mod completion;
 mod config;
 mod core;
 mod driver;
@@ -20,9 +21,9 @@ mod erase;
 mod fill;
 pub(crate) mod find;
 pub(crate) mod format;
-mod gather;
 mod handle;
 mod open;
+mod overlap;
 pub(crate) mod reader;
 mod recover;
 pub(crate) mod ring;
@@ -33,6 +34,8 @@ mod stats;
 mod types;
 
 pub use self::caller::{Caller, WriteTurn};
+pub(crate) use completion::Completion;
+pub use completion::wake_after_group;
 pub use config::WalConfig;
 pub use erase::Erasure;
 pub use find::exists;

@@ -15,7 +15,7 @@ use std::{
 use parking_lot::{Mutex, MutexGuard};
 
 use super::{
-    AppendRefused, Done, Entry, KIND_FIRST, Lsn, WalConfig, WalFailed, WalFault, WalStats,
+    AppendRefused, Completion, Entry, KIND_FIRST, Lsn, WalConfig, WalFailed, WalFault, WalStats,
     caller::Callers,
     erase::Eraser,
     fill::Filler,
@@ -27,11 +27,11 @@ use crate::disk::{SMALL_GROUP_BYTES, WakeFlag, Waker};
 /// A queued entry with its `done`.
 pub(crate) struct Waiting {
     pub(crate) entry: Entry,
-    pub(crate) done: Done,
+    pub(crate) done: Completion,
 }
 
 /// Entries that are appended together.
-pub(crate) type Entries = Vec<(Entry, Done)>;
+pub(crate) type Entries = Vec<(Entry, Completion)>;
 
 /// Entries in the order of their appends.
 #[derive(Default)]
@@ -75,6 +75,8 @@ pub(crate) struct Seen {
     pub(crate) stats: WalStats,
     /// The time when the oldest group in flight was submitted.
     pub(crate) oldest_flush: Option<Instant>,
+    /// The time of a flush, while flushes overlap.
+    pub(crate) overlapping_flush: Option<Duration>,
 }
 
 impl Shared {
@@ -108,7 +110,7 @@ impl Shared {
             rest: WakeFlag::default(),
             rests: false.into(),
             callers: Callers::default(),
-            seen: Mutex::new(Seen { stats, oldest_flush: None }),
+            seen: Mutex::new(Seen { stats, ..Seen::default() }),
         }
     }
 
@@ -116,7 +118,7 @@ impl Shared {
     pub(crate) fn append(
         &self,
         entry: Entry,
-        done: Done,
+        done: Completion,
         over_bytes: usize,
     ) -> Result<(), AppendRefused> {
         let mut queue = self.queue.lock();

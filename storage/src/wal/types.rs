@@ -61,6 +61,17 @@ impl EntryHead {
         head
     }
 
+    /// Adds `bytes` at the end.
+    ///
+    /// # Panics
+    /// When the head would be longer than [`HEAD_BYTES_MAX`].
+    pub(crate) fn extend_from_slice(&mut self, bytes: &[u8]) {
+        let used = usize::from(self.used);
+        let end = used + bytes.len();
+        self.bytes[used..end].copy_from_slice(bytes);
+        self.used = u8::try_from(end).expect("the bytes have fitted");
+    }
+
     /// The bytes of the head.
     #[must_use]
     pub fn as_slice(&self) -> &[u8] {

@@ -23,6 +23,9 @@ const ROUNDS_MIN: u32 = 16;
 pub(super) struct Cost {
     /// The shortest recent flush. Longer ones have waited for other writes.
     flush_us: Option<u64>,
+    /// The time of the WAL's flushes while they overlap. The files of a round are then flushed
+    /// together too.
+    overlapping_us: Option<u64>,
     /// Sums over the recent rounds. An average of their rates would overlook the pauses of a disk
     /// that is throttled.
     bytes: u64,
@@ -37,10 +40,24 @@ impl Cost {
         self.flush_us = Some(self.flush_us.map_or(us, |before| us.min(before + before / 32 + 1)));
     }
 
+    /// Takes what the WAL has found out about the disk. It sees many more flushes than rounds do.
+    pub(super) fn follow(&mut self, overlapping_flush: Option<Duration>) {
+        self.overlapping_us = overlapping_flush.map(micros);
+    }
+
+    pub(super) const fn flushes_together(&self) -> bool {
+        self.overlapping_us.is_some()
+    }
+
+    fn one_flush_us(&self) -> u64 {
+        self.overlapping_us.or(self.flush_us).unwrap_or(0)
+    }
+
     /// Reports the time in which `bytes` were written to `files` files and flushed.
     pub(super) fn written(&mut self, files: u64, bytes: u64, took: Duration) {
         let us = micros(took);
-        let flushes = self.flush_us.unwrap_or(0).saturating_mul(files);
+        let in_turn = if self.flushes_together() { 1 } else { files };
+        let flushes = self.one_flush_us().saturating_mul(in_turn);
         // Where the flushes take most of the time, the rest says little.
         let writing = us.saturating_sub(flushes).max(us / 2).max(1);
         let old = |sum: u64| sum - sum / (WINDOW_BYTES / bytes.max(1)).max(2);
@@ -56,11 +73,15 @@ impl Cost {
 
     /// The fixed cost of one file: its bytes and its new length are two writes, then a flush.
     fn file_us(&self) -> u64 {
-        self.flush_us.unwrap_or(0).saturating_mul(2)
+        self.one_flush_us().saturating_mul(2)
     }
 
     /// The greatest size of a round.
     pub(super) fn round_bytes(&self) -> u64 {
+        // Each further round would cost a slow flush.
+        if self.flushes_together() && self.rounds < ROUNDS_MIN {
+            return ROUND_BYTES_MAX;
+        }
         self.bytes_in(ROUND_US).clamp(ROUND_BYTES_MIN, ROUND_BYTES_MAX).max(2 * self.least_bytes())
     }
 

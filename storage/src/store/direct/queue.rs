@@ -23,7 +23,7 @@ use crate::{
         Removal,
         segment::{index::Spot, sizes::in_file},
     },
-    wal::{AppendRefused, Done, Entry, Lsn, Wal},
+    wal::{AppendRefused, Completion, Done, Entry, Lsn, Wal},
 };
 
 /// Small batches are written directly only if this much of them waits. Less is no backlog, but the few
@@ -45,7 +45,7 @@ pub(crate) struct QueuedBatch {
 /// An entry that waits.
 pub(super) struct Waiting<S> {
     pub(super) entry: Entry,
-    pub(super) done: Done,
+    pub(super) done: Completion,
     pub(super) batch: Option<(S, QueuedBatch)>,
     is_wanted: bool,
 }
@@ -169,14 +169,14 @@ impl<S: Clone + Send + 'static> DirectQueue<S> {
 
     /// Appends an entry to the WAL, behind all earlier ones.
     pub(crate) fn log(&self, entry: Entry, done: Done) -> Result<(), AppendRefused> {
-        self.enqueue(self.queued.lock(), entry, done, None)
+        self.enqueue(self.queued.lock(), entry, Completion::new(done), None)
     }
 
     /// As [`DirectQueue::log`] for a batch, which may be written directly.
     pub(crate) fn log_batch(
         &self,
         entry: Entry,
-        done: Done,
+        done: Completion,
         batch: (&S, QueuedBatch),
     ) -> Result<(), AppendRefused> {
         self.enqueue(self.queued.lock(), entry, done, Some(batch))
@@ -192,7 +192,7 @@ impl<S: Clone + Send + 'static> DirectQueue<S> {
         let mut queued = self.queued.lock();
         let number = queued.removals.note(what);
         let queue = Arc::clone(self);
-        let done: Done = Box::new(move |result| {
+        let done = Completion::new(move |result| {
             if let Ok(lsn) = &result {
                 queue.queued.lock().removals.durable(number, *lsn);
             }
@@ -200,7 +200,7 @@ impl<S: Clone + Send + 'static> DirectQueue<S> {
         });
         if queued.waiting.is_empty() {
             // Under the lock, so that removals become durable in the order of their numbers.
-            return self.wal.append(entry, done);
+            return self.wal.append_over(entry, done, 0);
         }
         self.enqueue(queued, entry, done, None)
     }
@@ -209,7 +209,7 @@ impl<S: Clone + Send + 'static> DirectQueue<S> {
         &self,
         mut queued: MutexGuard<'_, Queued<S>>,
         entry: Entry,
-        done: Done,
+        done: Completion,
         batch: Option<(&S, QueuedBatch)>,
     ) -> Result<(), AppendRefused> {
         let least = if queued.stop { None } else { queued.least_bytes() };

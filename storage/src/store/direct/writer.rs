@@ -33,7 +33,7 @@ use crate::{
         unsynced::failed,
         write_rate::WriteRate,
     },
-    wal::{Done, Entry, WalStats},
+    wal::{Completion, Entry, WalStats},
 };
 
 type Queued = queue::Queued<Arc<Segment>>;
@@ -119,6 +119,7 @@ impl DirectWriter {
                 Ok(())
             }
             Stage::Idle => {
+                queued.cost.follow(shared.wal.overlapping_flush());
                 let plain = self.announce(&mut queued);
                 drop(queued);
                 self.pass_on(plain, &BTreeMap::new(), false);
@@ -153,7 +154,8 @@ impl DirectWriter {
     fn limits(&self, queued: &Queued) -> Limits {
         let wal_bytes = in_file(self.shared.wal.entry_bytes_max() / 2);
         let bytes = queued.cost.round_bytes();
-        let file_bytes = 2 * queued.cost.least_bytes();
+        let is_together = queued.cost.flushes_together();
+        let file_bytes = if is_together { bytes } else { 2 * queued.cost.least_bytes() };
         Limits { bytes, wal_bytes, file_bytes }
     }
 
@@ -194,10 +196,10 @@ impl DirectWriter {
         0
     }
 
-    fn on_announced(&self, id: SegmentId) -> Done {
+    fn on_announced(&self, id: SegmentId) -> Completion {
         let shared = Arc::clone(&self.shared);
         let since = Instant::now();
-        Box::new(move |result| {
+        Completion::new(move |result| {
             let mut queued = shared.direct.queued.lock();
             match result {
                 // Before a later group counts as durable, which lets a checkpoint release this one.
@@ -266,16 +268,32 @@ impl DirectWriter {
     }
 
     /// Flushes each file by itself: a flush of the file system would wait for all other files too.
+    fn flush_files(&self, written: &Written) -> Result<(), StoreFailed> {
+        let Shared { dir, disk, direct, .. } = &*self.shared;
+        let not_flushed =
+            |id, source| failed(&path::file(dir, id, FileKind::Log), "flushed", source);
+        let is_together = direct.queued.lock().cost.flushes_together();
+        if is_together && written.files.len() > 1 {
+            self.uses_disk();
+            let files: Vec<_> = written.files.values().map(|(file, _)| Arc::clone(file)).collect();
+            for (id, flushed) in written.files.keys().zip(disk.sync_side_by_side(&files)) {
+                flushed.map_err(|source| not_flushed(*id, source))?;
+            }
+            return Ok(());
+        }
+        for (id, (file, _)) in &written.files {
+            let since = self.uses_disk();
+            file.sync().map_err(|source| not_flushed(*id, source))?;
+            direct.queued.lock().cost.flushed(since.elapsed());
+        }
+        Ok(())
+    }
+
+    /// Makes the files of a round durable, with their names.
     fn flush(&self, written: &Written) -> Result<(), StoreFailed> {
         let Shared { dir, disk, direct, .. } = &*self.shared;
-        for (id, (file, _)) in &written.files {
-            if planted::is("direct-unflushed") {
-                break;
-            }
-            let since = self.uses_disk();
-            let log = || path::file(dir, *id, FileKind::Log);
-            file.sync().map_err(|source| failed(&log(), "flushed", source))?;
-            direct.queued.lock().cost.flushed(since.elapsed());
+        if !planted::is("direct-unflushed") {
+            self.flush_files(written)?;
         }
         let took = written.since.elapsed();
         let mut dirs = BTreeSet::<PathBuf>::new();
@@ -322,7 +340,7 @@ impl DirectWriter {
         }
         let mut queued = self.shared.direct.queued.lock();
         let Queued { waiting, bytes, stats, .. } = &mut *queued;
-        let mut passed: Vec<(Entry, Done)> = Vec::with_capacity(entries);
+        let mut passed: Vec<(Entry, Completion)> = Vec::with_capacity(entries);
         for Waiting { mut entry, done, batch, .. } in waiting.drain(..entries) {
             *bytes -= entry.bytes();
             if let Some((segment, batch)) = batch
@@ -338,11 +356,11 @@ impl DirectWriter {
         }
         if ends_hold && let Some((entry, done)) = passed.pop() {
             let shared = Arc::clone(&self.shared);
-            let done: Done = Box::new(move |result| {
+            let done = Completion::new(move |result| {
                 if result.is_ok() {
                     shared.direct.queued.lock().announced.end_round();
                 }
-                done(result);
+                done.report(result);
             });
             passed.push((entry, done));
         }
@@ -350,7 +368,7 @@ impl DirectWriter {
         drop(queued);
         if let Err((why, entries)) = refused {
             for (_, done) in entries {
-                done(Err(why.clone()));
+                done.report(Err(why.clone()));
             }
         }
     }

@@ -20,11 +20,31 @@ use super::{
 };
 use crate::{
     store::{direct::QueuedBatch, entry, reserve::Use, shared::Shared},
-    wal::{AppendRefused, Done},
+    wal::{AppendRefused, Completion, Done, Lsn, WalFailed},
 };
 
 /// How far admitted batches may exceed the limits of the hot tail and of the WAL's queue.
 const ADMITTED_BYTES_MAX: usize = 1 << 30;
+
+/// Whether a batch may exceed the limits of the hot tail and of the WAL's queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Admission {
+    /// It is rejected at the limits, as by [`Segment::append`].
+    WithinLimits,
+    /// Its caller has waited for room, as for [`Segment::append_admitted`].
+    Admitted,
+}
+
+/// A batch that a segment has accepted.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Stored {
+    /// The segment's new end.
+    pub end: Offset,
+    /// The batch as the hot tail has it. A small batch was copied, so this does not keep the
+    /// caller's buffer in memory.
+    pub batch: Bytes,
+}
 
 impl Segment {
     /// Appends one batch, whose base offset and epoch are set, and returns the segment's new end.
@@ -38,7 +58,7 @@ impl Segment {
     /// # Errors
     /// [`AppendError`]; nothing was appended and `done` is not called.
     pub fn append(self: &Arc<Self>, batch: Bytes, done: Done) -> Result<Offset, AppendError> {
-        self.append_over(batch, done, 0)
+        self.append_with(batch, Admission::WithinLimits, done).map(|stored| stored.end)
     }
 
     /// As [`Segment::append`], for a caller that has waited for
@@ -53,15 +73,23 @@ impl Segment {
         batch: Bytes,
         done: Done,
     ) -> Result<Offset, AppendError> {
-        self.append_over(batch, done, ADMITTED_BYTES_MAX)
+        self.append_with(batch, Admission::Admitted, done).map(|stored| stored.end)
     }
 
-    fn append_over(
+    /// As [`Segment::append`], for callers with many small batches: a small `done` is not allocated.
+    ///
+    /// # Errors
+    /// As [`Segment::append`].
+    pub fn append_with(
         self: &Arc<Self>,
         batch: Bytes,
-        done: Done,
-        over_bytes: usize,
-    ) -> Result<Offset, AppendError> {
+        admission: Admission,
+        done: impl FnOnce(Result<Lsn, WalFailed>) + Send + 'static,
+    ) -> Result<Stored, AppendError> {
+        let over_bytes = match admission {
+            Admission::WithinLimits => 0,
+            Admission::Admitted => ADMITTED_BYTES_MAX,
+        };
         let header = self.check_batch(&batch)?;
         self.shared.check()?;
         self.known()?;
@@ -141,8 +169,8 @@ impl Segment {
         header: &BatchHeader,
         batch: Bytes,
         over_bytes: usize,
-        done: Done,
-    ) -> Result<Offset, AppendError> {
+        done: impl FnOnce(Result<Lsn, WalFailed>) + Send + 'static,
+    ) -> Result<Stored, AppendError> {
         let segment = self.id;
         if state.pruned {
             return Err(AppendError::Pruned(segment));
@@ -167,10 +195,11 @@ impl Segment {
             max_before: spot.max_before.max(header.max_timestamp),
         };
         debug_assert!(end.offset > spot.offset, "a batch has at least one offset");
+        let work = self.work(state);
+        let batch = work.keep(batch, spot.position);
         let entry = entry::append(segment, spot, end.offset, batch.clone());
-        let durable = state.work.as_ref().map_or(spot.position, |work| work.durable);
-        let queued =
-            QueuedBatch { segment, spot, end, waiting_bytes: end.position - durable, over_bytes };
+        let waiting_bytes = end.position - work.durable;
+        let queued = QueuedBatch { segment, spot, end, waiting_bytes, over_bytes };
         let done = self.on_durable(end.position, bytes, done);
         // Before the WAL's thread can subtract it.
         self.shared.budget.queued(bytes);
@@ -187,8 +216,7 @@ impl Segment {
         if spot.position == 0 {
             self.shared.present.add([segment]);
         }
-        let work = self.work(state);
-        work.tail.push_back(TailBatch { spot, bytes: batch });
+        work.tail.push_back(TailBatch { spot, bytes: batch.clone() });
         work.index.note(spot);
         work.touched = true;
         if let Some(known) = &mut state.known {
@@ -196,13 +224,18 @@ impl Segment {
         }
         self.shared.budget.add(bytes);
         debug_assert!(state.check());
-        Ok(end.offset)
+        Ok(Stored { end: end.offset, batch })
     }
 
-    fn on_durable(self: &Arc<Self>, position: u64, bytes: u64, done: Done) -> Done {
+    fn on_durable(
+        self: &Arc<Self>,
+        position: u64,
+        bytes: u64,
+        done: impl FnOnce(Result<Lsn, WalFailed>) + Send + 'static,
+    ) -> Completion {
         let segment = Arc::clone(self);
         let since = (!self.is_copy.load(Relaxed)).then(Instant::now);
-        Box::new(move |result| {
+        Completion::new(move |result| {
             segment.shared.budget.dequeued(bytes);
             if let Some(since) = since {
                 segment.shared.background.appended(bytes, since);

@@ -10,6 +10,7 @@
 //!  foreign.rs                                batches of other segments in a file
 //!  load.rs  piece.rs  flush.rs  hold.rs      state on disk; the writers' side; current users
 //!  state.rs   index.rs  scan.rs              positions; the sparse index; checks of a batch
+//!  tail_memory.rs                            the memory of small batches
 //!  path.rs    index_file.rs  state_file.rs   names and byte formats
 //! ```
 //!
@@ -36,7 +37,9 @@ pub(crate) mod scan;
 pub(crate) mod sizes;
 pub(crate) mod state;
 pub(crate) mod state_file;
+mod tail_memory;
 
+pub use append::{Admission, Stored};
 pub use check::{Boundary, Check, Checked, DamagedPart, SideFile};
 pub use error::{AppendError, CutError, ReadError, StoreFailed};
 pub(crate) use flush::{IndexWhen, Swept};

@@ -17,6 +17,7 @@ use walrus_types::{Offset, TimestampMs, hash::Hasher};
 use super::{
     index::{Index, Spot},
     sizes::in_file,
+    tail_memory::TailMemory,
 };
 
 /// A segment's extent.
@@ -76,6 +77,7 @@ pub(crate) enum IndexFile {
 /// `index.covers_from()` on.
 pub(crate) struct Work {
     pub(crate) tail: VecDeque<TailBatch>,
+    tail_memory: TailMemory,
     /// The log is durable in the WAL up to this position.
     pub(crate) durable: u64,
     /// The log is in the segment's file up to this position, perhaps only in the page cache.
@@ -116,6 +118,7 @@ impl Work {
     pub(crate) fn at_rest(position: u64, interval_bytes: u64) -> Self {
         Self {
             tail: VecDeque::new(),
+            tail_memory: TailMemory::default(),
             durable: position,
             written: position,
             direct: 0,
@@ -139,7 +142,12 @@ impl Work {
 
     /// The bytes of the hot tail, for a log that ends at `end`.
     pub(crate) fn tail_bytes(&self, end: u64) -> u64 {
-        self.tail.front().map_or(0, |first| end - first.spot.position)
+        bytes_of(&self.tail, end)
+    }
+
+    /// The memory for a batch that is appended at `end`.
+    pub(crate) fn keep(&mut self, batch: Bytes, end: u64) -> Bytes {
+        self.tail_memory.keep(batch, || bytes_of(&self.tail, end))
     }
 
     /// Reports that a cut at `at` is durable in the WAL.
@@ -184,6 +192,9 @@ impl Work {
             bytes += in_file(first.bytes.len());
             self.tail.pop_front();
         }
+        if bytes > 0 {
+            self.tail_memory.end_block();
+        }
         if self.tail.is_empty() {
             self.tail.shrink_to_fit();
         }
@@ -217,6 +228,10 @@ impl Work {
             self.hints[1] = Some(ended);
         }
     }
+}
+
+fn bytes_of(tail: &VecDeque<TailBatch>, end: u64) -> u64 {
+    tail.front().map_or(0, |first| end - first.spot.position)
 }
 
 impl std::fmt::Debug for Work {

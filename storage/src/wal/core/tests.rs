@@ -64,6 +64,17 @@ fn no_more_groups_are_begun_than_may_be_under_way() {
 }
 
 #[test]
+fn groups_in_flight_lie_in_two_files_at_most() {
+    let mut core = core(8, 8);
+    let fills_file = [6 * 4096 - HEADER_BYTES];
+    begin(&mut core, &fills_file);
+    begin(&mut core, &fills_file);
+    assert_eq!(core.plan(fills_file.into_iter()), Err(Blocked::Flights));
+    core.written(Lsn(1));
+    assert_eq!(begin(&mut core, &fills_file).file, 2);
+}
+
+#[test]
 fn groups_become_durable_in_order_whatever_order_they_complete_in() {
     let mut core = core(4, 4);
     for _ in 0..4 {
