@@ -28,6 +28,8 @@ mod wal_mend;
 #[cfg(test)]
 mod wal_model;
 #[cfg(test)]
+mod wal_overlap;
+#[cfg(test)]
 mod wal_recycling;
 #[cfg(test)]
 mod wal_rules;

@@ -59,7 +59,7 @@ impl Life {
             file_bytes: (32 + 16 * random.below(3)) << 10,
             files: u32::try_from(2 + random.below(3)).unwrap(),
             group_bytes_max: 4096 << random.below(3),
-            groups_in_flight: usize::try_from(1 + random.below(4)).unwrap(),
+            groups_in_flight: usize::try_from(1 + random.below(8)).unwrap(),
             queue_bytes_max: 64 << 10,
             idle_mark_ms: 0,
         };
