@@ -204,6 +204,8 @@ pub enum Feature {
     ClockChecksum,
     /// The questions of operators have a connection of their own between brokers.
     OperatorLane,
+    /// One message to a follower has the appends of many partitions.
+    JoinedAppends,
 }
 
 impl Feature {
@@ -260,7 +262,8 @@ impl Feature {
             | Self::DamagedRanges
             | Self::DamageRolls
             | Self::ClockChecksum
-            | Self::OperatorLane => FeatureLevel(5),
+            | Self::OperatorLane
+            | Self::JoinedAppends => FeatureLevel(5),
         }
     }
 }

@@ -57,7 +57,7 @@ pub enum Effect {
     },
     /// Send a message without a batch, to learn the follower's position.
     Ask { to: ReplicaId, stream: u32 },
-    /// Send a message without a batch, for its high watermark. Nothing waits for the response.
+    /// Send a message without a batch, for its high watermark. The follower need not respond.
     SendHighWatermark { to: ReplicaId, stream: u32 },
     /// The replica's disk is another one, or the node has no replica: it does not count any more.
     /// Call [`PartitionLeader::set_live`](crate::PartitionLeader::set_live).
@@ -188,7 +188,7 @@ impl Senders {
     /// replicas had not fenced this leader, also for an idle partition (M6, L6).
     pub fn probe(&mut self, now: UptimeMs, out: &mut Vec<Effect>) {
         for peer in self.peers.iter_mut().filter(|peer| peer.accepts_batches()) {
-            out.push(Effect::SendHighWatermark { to: peer.replica, stream: peer.stream });
+            out.push(Effect::Ask { to: peer.replica, stream: peer.stream });
             peer.sent(self.high_watermark, now);
         }
     }

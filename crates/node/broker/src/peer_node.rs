@@ -28,6 +28,7 @@ use crate::{
         append::{AnswerMessage, AppendAnswer, AppendMessage},
         frame::Subject,
         hello::{Hello, HelloRefusal, PeerIdentity, Welcome},
+        joined,
         peers::Peers,
         server::{PeerHandler, ReplySender},
     },
@@ -372,30 +373,27 @@ impl PeerHandler for PeerNode {
                 }
             }
             // These are messages, not requests.
-            Subject::Append | Subject::Position => nothing(),
+            Subject::Append | Subject::Appends | Subject::Position => nothing(),
         }
     }
 
     fn pushed(&self, from: PeerIdentity, subject: Subject, body: Bytes, back: &ReplySender) {
-        match (subject, AppendMessage::decode(&from, body)) {
-            (Subject::Append, Ok(message)) if self.keeps_for(&from) => {
-                if let Some(replicas) = self.replicas.get() {
-                    replicas.appended(from, message, back);
-                }
-            }
-            // The replicas are not open yet: the leader retries.
-            (Subject::Append, Ok(AppendMessage { partition, append, .. })) => {
-                let epoch = append.epoch;
-                let stream = append.stream;
+        let is_ready = self.keeps_for(&from);
+        let decoded = joined::decode(&from, subject, body, |message| {
+            if !is_ready {
+                // The replicas are not open yet: the leader retries.
+                let AppendMessage { partition, append, .. } = message;
                 let refusal = Refusal::NotYet { applied: 0 };
-                let answer = AppendAnswer::Refused { epoch, stream, refusal };
+                let answer =
+                    AppendAnswer::Refused { epoch: append.epoch, stream: append.stream, refusal };
                 back.answer(AnswerMessage { partition, answer });
+            } else if let Some(replicas) = self.replicas.get() {
+                replicas.appended(from, message, back);
             }
-            (subject, decoded) => {
-                let why = decoded.err();
-                warn!(peer = %from.node, ?subject, ?why, "invalid message from a broker; closing the connection");
-                back.end();
-            }
+        });
+        if let Err(why) = decoded {
+            warn!(peer = %from.node, ?subject, %why, "invalid message from a broker; closing the connection");
+            back.end();
         }
     }
 

@@ -47,6 +47,7 @@ fn read(operator: &Operator) -> NodeFacts {
         .flows
         .iter()
         .filter_map(|(id, flow)| Some((metadata.topic(id.topic)?.name.to_string(), *flow)));
+    let throttled = operator.frontend.usage.throttled().map(|(kind, count)| (kind.name(), count));
     NodeFacts {
         records_wal: Some(stats.wal),
         raft_wal: Some(operator.broker.raft.wal_stats()),
@@ -57,6 +58,7 @@ fn read(operator: &Operator) -> NodeFacts {
         disk_reserve_bytes: Some(operator.broker.config.storage.disk_reserve_bytes),
         disks: operator.broker.disks.view(),
         links: crate::links::status::sums(operator),
+        replication_messages: operator.broker.streams.frames(),
         racks: Some(operator.broker.racks().read()),
         link_groups: crate::links::groups::facts(operator),
         disk_full: Some(stats.disk_full),
@@ -98,12 +100,7 @@ fn read(operator: &Operator) -> NodeFacts {
         quarantine: walrus_broker::quarantine::view(&operator.broker).ok(),
         failing_partitions: Some(operator.broker.failing_partitions().len() as u64),
         bucket: operator.broker.bucket.view(),
-        throttled: operator
-            .frontend
-            .usage
-            .throttled()
-            .map(|(kind, count)| (kind.name(), count))
-            .into(),
+        throttled: throttled.into(),
     }
 }
 

@@ -339,11 +339,11 @@ fn replicas_can_be_asked_for_an_answer_that_extends_the_lease() {
         0,
         &[
             ("up 2", ""),
-            ("probe", "tell n2.1"), // 3 is not there
+            ("probe", "ask n2.1"), // 3 is not there
             ("at 40", ""),
             ("ack 2.1 0 sent 0", ""),
             ("lease", "0"),
-            ("probe", "tell n2.1"),
+            ("probe", "ask n2.1"),
             ("at 60", ""),
             ("ack 2.1 0 sent 40", ""),
             ("lease", "40"),

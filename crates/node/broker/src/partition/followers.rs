@@ -108,6 +108,16 @@ pub(super) struct Tail {
     pub(super) batch: Bytes,
 }
 
+/// What a message to a follower has, besides the high watermark.
+enum Content {
+    /// A batch with its base offset.
+    Batch(Offset, Bytes),
+    /// The request for its position.
+    Question,
+    /// Nothing else, so it needs no answer.
+    HighWatermark,
+}
+
 impl Partition {
     /// Sends an appended batch to the followers.
     pub(super) fn replicate(self: &Arc<Self>, core: &mut Core, tail: &Tail) {
@@ -254,11 +264,13 @@ impl Partition {
         match effect {
             Effect::Send { to, stream } => {
                 let Tail { prev_end, batch, .. } = tail.expect("a batch was just appended");
-                self.push(core, (to, stream), *prev_end, Some(batch.clone()), now);
+                self.push(core, (to, stream), Content::Batch(*prev_end, batch.clone()), now);
             }
-            Effect::Ask { to, stream } | Effect::SendHighWatermark { to, stream } => {
-                let end = core.leader.cursors().log_end();
-                self.push(core, (to, stream), end, None, now);
+            Effect::Ask { to, stream } => {
+                self.push(core, (to, stream), Content::Question, now);
+            }
+            Effect::SendHighWatermark { to, stream } => {
+                self.push(core, (to, stream), Content::HighWatermark, now);
             }
             Effect::ReadFromDisk { to, stream, from, bytes_max } => {
                 let segment = Arc::clone(&core.open);
@@ -289,14 +301,18 @@ impl Partition {
         &self,
         core: &mut Core,
         (to, stream): (ReplicaId, u32),
-        prev_end: Offset,
-        batch: Option<Bytes>,
+        content: Content,
         now: UptimeMs,
     ) -> bool {
+        let is_quiet = matches!(content, Content::HighWatermark);
+        let (prev_end, batch) = match content {
+            Content::Batch(base, batch) => (base, Some(batch)),
+            Content::Question | Content::HighWatermark => (core.leader.cursors().log_end(), None),
+        };
         let append = self.append_to(&core.leader, to, stream, prev_end, now);
         let base = core.leader.cursors().base();
-        let message = AppendMessage { partition: self.id(), base, append, batch };
-        let pushed = self.context.streams().push(to, &message);
+        let message = AppendMessage { partition: self.id(), base, append, batch, is_quiet };
+        let pushed = self.context.streams().push(to, message);
         if !pushed && let Some(followers) = &mut core.followers {
             followers.senders.not_sent((to, stream), now);
         }
@@ -361,7 +377,7 @@ impl Partition {
     fn push_all(&self, core: &mut Core, to: (ReplicaId, u32), chunk: Chunk, now: UptimeMs) {
         for batch in chunk.bytes.into_iter().flat_map(split_batches) {
             let header = BatchHeader::parse(&batch).expect("the store gives whole batches");
-            if !self.push(core, to, header.base_offset, Some(batch), now) {
+            if !self.push(core, to, Content::Batch(header.base_offset, batch), now) {
                 return;
             }
         }

@@ -1,6 +1,6 @@
 //! One task has the timers of all led partitions.
 
-use std::{collections::BTreeMap, sync::Weak, time::Duration};
+use std::{collections::BTreeMap, ops::RangeInclusive, sync::Weak, time::Duration};
 
 use tokio::{sync::mpsc, task::JoinHandle};
 use walrus_replication::UptimeMs;
@@ -13,6 +13,9 @@ use crate::{clock::Clock, retries};
 const IDLE: Duration = Duration::from_secs(3600);
 /// A task that wakes up late catches up with the retries of at most this time.
 const BURST_MS: u64 = 100;
+/// A request brings a timer for each of its partitions. After the first, the task lets the others arrive
+/// for this time, so that it wakes once and their high watermarks leave in one message.
+const GATHER: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_millis(3);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum TickKind {
@@ -54,13 +57,18 @@ impl ScheduledTicks {
                     partition.tick(tick.kind, now);
                 }
             }
-            let wait = timers.next().map(|at| Duration::from_millis(at.since(now)));
             tokio::select! {
                 ordered = self.0.recv() => match ordered {
                     Some(tick) => timers.add(tick),
                     None => return,
                 },
-                () = tokio::time::sleep(wait.unwrap_or(IDLE)) => {}
+                () = tokio::time::sleep(timers.next_in(now)) => continue,
+            }
+            let until_due = timers.next_in(clock.uptime());
+            tokio::time::sleep(until_due.clamp(*GATHER.start(), *GATHER.end())).await;
+            for _ in 0..self.0.len() {
+                let Ok(tick) = self.0.try_recv() else { break };
+                timers.add(tick);
             }
         }
     }
@@ -98,6 +106,10 @@ impl Timers {
 
     fn next(&self) -> Option<UptimeMs> {
         self.next_punctual().into_iter().chain(self.next_retry()).min()
+    }
+
+    fn next_in(&self, now: UptimeMs) -> Duration {
+        self.next().map_or(IDLE, |at| Duration::from_millis(at.since(now)))
     }
 
     fn take_due(&mut self, now: UptimeMs) -> Option<Tick> {

@@ -68,7 +68,7 @@ pub enum Malformed {
     #[error("{0} is not an offset")]
     Offset(i64),
     /// A later version may use it.
-    #[error("unknown response type {0}")]
+    #[error("unknown message type {0}")]
     Kind(u8),
 }
 
@@ -88,6 +88,9 @@ pub struct AppendMessage {
     pub append: Append,
     /// `None` asks for the follower's position. Never empty.
     pub batch: Option<Bytes>,
+    /// It only brings the high watermark, so the follower answers only to reject it. Only
+    /// [`joined`](super::joined) frames say this.
+    pub is_quiet: bool,
 }
 
 /// A follower's answer to an append.
@@ -123,8 +126,12 @@ impl AppendMessage {
         Outgoing::push(Subject::Append, &self.head(), batch.unwrap_or_default())
     }
 
-    fn head(&self) -> [u8; APPEND_HEAD_BYTES] {
-        let Self { partition: TopicPartition { topic, partition }, base, append, batch: _ } = self;
+    pub(super) fn batch_bytes(&self) -> usize {
+        self.batch.as_ref().map_or(0, Bytes::len)
+    }
+
+    pub(super) fn head(&self) -> [u8; APPEND_HEAD_BYTES] {
+        let Self { partition: TopicPartition { topic, partition }, base, append, .. } = self;
         let Append { from: _, storage, epoch, prev_end, high_watermark, stream, sent_at } = append;
         let mut head = [0; APPEND_HEAD_BYTES];
         let mut out = &mut head[..];
@@ -143,8 +150,15 @@ impl AppendMessage {
 
     /// Decodes an append of `from` without copying the batch.
     pub fn decode(from: &PeerIdentity, mut body: Bytes) -> Result<Self, Malformed> {
-        let Some(mut head) = body.get(..APPEND_HEAD_BYTES) else {
-            return Err(Malformed::Short { needed: APPEND_HEAD_BYTES, given: body.len() });
+        let message = Self::decode_head(from, &body)?;
+        body.advance(APPEND_HEAD_BYTES);
+        Ok(Self { batch: Some(body).filter(|batch| !batch.is_empty()), ..message })
+    }
+
+    /// Decodes the head at the start of `bytes`, as a message without a batch.
+    pub(super) fn decode_head(from: &PeerIdentity, bytes: &[u8]) -> Result<Self, Malformed> {
+        let Some(mut head) = bytes.get(..APPEND_HEAD_BYTES) else {
+            return Err(Malformed::Short { needed: APPEND_HEAD_BYTES, given: bytes.len() });
         };
         let from = Writer { node: from.node, broker_epoch: from.broker_epoch };
         let partition = partition(&mut head)?;
@@ -158,9 +172,7 @@ impl AppendMessage {
             stream: head.try_get_u32()?,
             sent_at: UptimeMs(head.try_get_u64()?),
         };
-        body.advance(APPEND_HEAD_BYTES);
-        let batch = Some(body).filter(|batch| !batch.is_empty());
-        Ok(Self { partition, base, append, batch })
+        Ok(Self { partition, base, append, batch: None, is_quiet: false })
     }
 }
 
@@ -269,4 +281,4 @@ fn offset(from: &mut &[u8]) -> Result<Offset, Malformed> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -115,10 +115,12 @@ pub enum Subject {
     Repair,
     /// Two nodes compare their marks: see [`history`](crate::history). Since feature level 5.
     History,
+    /// Push: several appends in one frame. See [`joined`](super::joined). Since feature level 5.
+    Appends,
 }
 
 impl Subject {
-    const ALL: [(u8, Self); 12] = [
+    const ALL: [(u8, Self); 13] = [
         (1, Self::Raft),
         (2, Self::Join),
         (3, Self::Heartbeat),
@@ -131,6 +133,7 @@ impl Subject {
         (10, Self::Repair),
         (11, Self::Rpc),
         (12, Self::History),
+        (13, Self::Appends),
     ];
 
     pub fn code(self) -> u8 {
@@ -179,6 +182,19 @@ impl Outgoing {
         Self::with_head(Kind::Push, 0, Some(subject), head, body)
     }
 
+    /// The beginning of a push. Its `body_bytes` must follow as [`Outgoing::piece`]s.
+    pub(super) fn begin_push(subject: Subject, body_bytes: usize) -> Self {
+        let mut begun = Self::push(subject, &[], Bytes::new());
+        let length = u32::try_from(HEAD_BYTES + body_bytes).unwrap_or(u32::MAX);
+        begun.start[..LENGTH_BYTES].copy_from_slice(&length.to_be_bytes());
+        begun
+    }
+
+    /// A part of the body of the push that was begun last.
+    pub(super) const fn piece(body: Bytes) -> Self {
+        Self { start: [0; PREFIX_BYTES + PUSH_HEAD_BYTES_MAX], start_bytes: 0, body }
+    }
+
     fn with_head(
         kind: Kind,
         number: u64,
@@ -214,7 +230,7 @@ impl Outgoing {
     }
 
     fn check(&self) -> io::Result<()> {
-        if self.bytes() - LENGTH_BYTES <= FRAME_BYTES_MAX {
+        if self.bytes() <= LENGTH_BYTES + FRAME_BYTES_MAX {
             return Ok(());
         }
         Err(io::Error::new(io::ErrorKind::InvalidInput, "frame too long"))

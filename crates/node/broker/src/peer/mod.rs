@@ -15,13 +15,14 @@
 //! of its own, so that long messages do not delay urgent ones. Appends may have several.
 //!
 //! `peers.rs` sends requests, `server.rs` receives them, `hello.rs` is the handshake, `frame.rs` the
-//! framing. `replication_stream.rs` sends the messages of `append.rs` in order. `routes.rs` has the
-//! addresses to try when the name of a broker fails.
+//! framing. `replication_stream.rs` sends the messages of `append.rs` in order, and `joined.rs` puts
+//! several into one frame. `routes.rs` has the addresses to try when the name of a broker fails.
 
 pub(crate) mod append;
 mod error;
 pub(crate) mod frame;
 pub(crate) mod hello;
+pub(crate) mod joined;
 mod misdirected_clients;
 pub(crate) mod peers;
 pub mod replication_stream;

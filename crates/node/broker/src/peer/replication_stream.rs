@@ -24,7 +24,10 @@ mod spread;
 use std::{
     collections::{BTreeMap, BTreeSet},
     io,
-    sync::{Arc, Weak},
+    sync::{
+        Arc, Weak,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
@@ -40,7 +43,7 @@ use walrus_raft::Lane;
 use walrus_replication::{ReplicaId, Writer};
 use walrus_types::{NodeId, StorageId, TopicPartition};
 
-use self::queue::Queue;
+use self::queue::{Queue, Traffic};
 pub use self::spread::connections_per_peer;
 use super::{
     append::{AnswerMessage, AppendMessage, decode_answers},
@@ -96,6 +99,7 @@ pub struct ReplicationStreams {
     /// Brokers of `streams` about which a warning was logged, so that their other connections do
     /// not repeat it.
     warned: Mutex<BTreeSet<NodeId>>,
+    frames: AtomicU64,
     tasks: Tasks,
 }
 
@@ -169,6 +173,7 @@ impl ReplicationStreams {
             setting: Mutex::default(),
             streams: RwLock::default(),
             warned: Mutex::default(),
+            frames: AtomicU64::new(0),
             tasks: Tasks::default(),
         })
     }
@@ -176,6 +181,11 @@ impl ReplicationStreams {
     /// The number of connections to each broker.
     pub fn connections(&self) -> usize {
         self.connections
+    }
+
+    /// The frames that all streams have sent and received.
+    pub fn frames(&self) -> u64 {
+        self.frames.load(Relaxed)
     }
 
     /// The connection that a partition uses, to every broker.
@@ -256,7 +266,7 @@ impl ReplicationStreams {
     /// Queues a message for a follower, without blocking or copying the batch. Returns false when
     /// the partition's connection to that disk is not open, when this broker connected with another
     /// epoch than [`Append::from`](walrus_replication::Append), or when the queue is full.
-    pub fn push(&self, to: ReplicaId, message: &AppendMessage) -> bool {
+    pub fn push(&self, to: ReplicaId, message: AppendMessage) -> bool {
         let connection = self.connection_of(message.partition);
         let streams = self.streams.read();
         streams.get(&(to.node, connection)).is_some_and(|stream| stream.queue.push(to, message))
@@ -378,21 +388,24 @@ impl ReplicationStreams {
         let _ends = Connected { stream, events, to: there };
         events.connected(there, stream.connection);
         let locality = self.peers.racks.locality_of(there.node);
-        let count = |bytes| self.peers.racks.count(Cause::Replication, locality.get(), bytes);
+        let count = |Traffic { frames, bytes }| {
+            self.frames.fetch_add(frames, Relaxed);
+            self.peers.racks.count(Cause::Replication, locality.get(), bytes);
+        };
         tokio::select! {
             why = read(&mut reader, there, &**events, &count) => why,
-            error = stream.queue.write(&mut half, &count) => Lost::Write(error),
+            error = stream.queue.write(&mut half, there.level, &count) => Lost::Write(error),
             _ = named.changed() => Lost::Renamed,
         }
     }
 }
 
-/// Passes answers on until the connection ends. `count` gets the size of each frame.
+/// Passes answers on until the connection ends.
 async fn read(
     reader: &mut PeerReader,
     from: PeerIdentity,
     events: &dyn FollowerEvents,
-    count: impl Fn(usize),
+    count: impl Fn(Traffic),
 ) -> Lost {
     loop {
         let frame = match reader.next().await {
@@ -400,7 +413,7 @@ async fn read(
             Ok(None) => return Lost::Ended,
             Err(why) => return Lost::Read(why.to_string()),
         };
-        count(PREFIX_BYTES + frame.body.len());
+        count(Traffic { frames: 1, bytes: PREFIX_BYTES + frame.body.len() });
         if (frame.kind, frame.subject) != (Kind::Push, Subject::Position.code()) {
             let kind = frame.kind;
             let subject = frame.subject;

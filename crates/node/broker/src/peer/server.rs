@@ -5,6 +5,7 @@ use std::{
     net::{IpAddr, SocketAddr},
     pin::pin,
     sync::Arc,
+    task::{Wake, Waker},
     time::Duration,
 };
 
@@ -19,6 +20,7 @@ use tokio::{
 use tracing::{debug, warn};
 use walrus_host::net::TcpListener;
 use walrus_raft::Lane;
+use walrus_storage::wal::wake_after_group;
 use walrus_tls::{Stream, WriteHalf};
 
 use super::{
@@ -89,6 +91,12 @@ struct Gathered {
     filled: Notify,
 }
 
+impl Wake for Gathered {
+    fn wake(self: Arc<Self>) {
+        self.filled.notify_one();
+    }
+}
+
 #[derive(Debug)]
 enum Answers {
     /// Encoded answers.
@@ -119,7 +127,8 @@ impl ReplySender {
             Answers::Ended => false,
         };
         if wakes {
-            self.0.filled.notify_one();
+            // The batches of a request share a flush, and so their answers share a frame.
+            wake_after_group(Waker::from(Arc::clone(&self.0)));
         }
     }
 

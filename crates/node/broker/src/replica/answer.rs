@@ -35,6 +35,7 @@ impl Replicas {
             | Subject::Join
             | Subject::Heartbeat
             | Subject::Append
+            | Subject::Appends
             | Subject::Position
             | Subject::Roll
             | Subject::History

@@ -8,7 +8,6 @@ use walrus_replication::{Append, Position, Refusal, Writer};
 use walrus_types::{
     SegmentId,
     batch::{self, BatchHeader},
-    limits::SHARED_BATCH_BYTES_MIN,
 };
 
 use super::{
@@ -31,12 +30,13 @@ impl Replicas {
         message: AppendMessage,
         back: &ReplySender,
     ) {
-        let AppendMessage { partition, base, append, batch } = message;
+        let AppendMessage { partition, base, append, batch, is_quiet } = message;
         // The sender is known from the connection, not from the message.
         let from = Writer { node: from.node, broker_epoch: from.broker_epoch };
         let append = Append { from, ..append };
         let id = SegmentId::original(partition, base, append.epoch);
         let answer = match self.take(id, &append, batch, back) {
+            Ok(Some(_)) if is_quiet => return,
             Ok(Some(position)) => AppendAnswer::Position(position),
             Ok(None) => return,
             Err(mut refusal) => {
@@ -120,29 +120,14 @@ impl Replicas {
 /// has removed some or all records.
 fn judge(batch: Bytes) -> Result<(BatchHeader, Bytes), Refusal> {
     match batch::check_crc(&batch) {
-        Ok(header) if header.batch_bytes == batch.len() => Ok((header, for_hot_tail(batch))),
+        Ok(header) if header.batch_bytes == batch.len() => Ok((header, batch)),
         Ok(_) | Err(_) => Err(Refusal::Malformed),
     }
-}
-
-/// Small messages share the buffer of their connection. One that waits for its file would keep all of
-/// it in memory, and the hot tail counts only the batch.
-fn for_hot_tail(batch: Bytes) -> Bytes {
-    if batch.len() < SHARED_BATCH_BYTES_MIN { Bytes::copy_from_slice(&batch) } else { batch }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_small_batch_does_not_keep_the_buffer_in_which_it_has_arrived() {
-        for (bytes, is_shared) in [(100, false), (SHARED_BATCH_BYTES_MIN, true)] {
-            let arrived = Bytes::from(batch::build(&batch::plain_header(1), &vec![0; bytes]));
-            let (_, kept) = judge(arrived.clone()).unwrap();
-            assert_eq!(kept.as_ptr() == arrived.as_ptr(), is_shared, "{bytes} bytes");
-        }
-    }
 
     #[test]
     fn a_follower_accepts_a_compacted_batch_unless_it_is_damaged() {

@@ -38,6 +38,7 @@ pub struct NodeFacts {
     pub disks: Vec<walrus_admin_api::disk::NodeDisk>,
     pub links: Vec<walrus_admin_api::link::LinkSum>,
     pub racks: Option<walrus_admin_api::rack::RackTraffic>,
+    pub replication_messages: u64,
     pub link_groups: Vec<LinkGroupFacts>,
     /// Record batches in memory that are not in their segment files yet.
     pub hot_tail_bytes: Option<u64>,

@@ -5,7 +5,7 @@ use walrus_types::{BrokerEpoch, ClusterId, NodeId};
 
 use super::*;
 
-const FROM: PeerIdentity = PeerIdentity {
+pub(in crate::peer) const FROM: PeerIdentity = PeerIdentity {
     cluster: Some(ClusterId(Uuid::from_u128(1))),
     node: NodeId(7),
     storage: StorageId(Uuid::from_u128(70)),
@@ -13,7 +13,7 @@ const FROM: PeerIdentity = PeerIdentity {
     level: walrus_metadata::FeatureLevel::NEWEST,
 };
 
-fn message() -> AppendMessage {
+pub(in crate::peer) fn message() -> AppendMessage {
     AppendMessage {
         partition: TopicPartition {
             topic: TopicId(Uuid::from_u128(0x0102)),
@@ -30,6 +30,7 @@ fn message() -> AppendMessage {
             sent_at: UptimeMs(10),
         },
         batch: Some(Bytes::from_static(b"batch")),
+        is_quiet: false,
     }
 }
 
@@ -189,6 +190,7 @@ fn random_message(random: &mut StdRng) -> AppendMessage {
             sent_at: UptimeMs(random.random()),
         },
         batch: Some(Bytes::from(batch)).filter(|batch| !batch.is_empty()),
+        is_quiet: false,
     }
 }
 

@@ -7,12 +7,14 @@ use std::{
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use walrus_metadata::{Feature, FeatureLevel};
 use walrus_replication::{ReplicaId, Writer};
 use walrus_tls::WriteHalf;
 
 use crate::peer::{
     append::AppendMessage,
-    frame::{self, APPEND_FRAME_BYTES_MAX, Outgoing},
+    frame::{self, APPEND_FRAME_BYTES_MAX, Outgoing, PREFIX_BYTES},
+    joined::{self, entry_bytes},
 };
 
 /// Queued bytes per connection; a single message may be larger. The connections to a broker do not
@@ -20,6 +22,10 @@ use crate::peer::{
 pub(super) const QUEUED_BYTES_MAX: usize = 32 << 20;
 /// Queued messages per connection: one for each partition of a large broker.
 pub(super) const QUEUED_MAX: usize = 16 << 10;
+/// Frames of about this size are encoded and written together.
+const TOGETHER_BYTES: usize = 1 << 20;
+/// The list of messages keeps room for this many after a burst.
+const RETAINED_MAX: usize = 1024;
 
 /// Closed while its connection is not open.
 #[derive(Debug, Default)]
@@ -27,7 +33,7 @@ pub(super) struct Queue {
     waiting: Mutex<Waiting>,
     /// Queued or being written. Increased under the lock, decreased without it.
     bytes: AtomicUsize,
-    frames: AtomicUsize,
+    messages: AtomicUsize,
     filled: Notify,
 }
 
@@ -36,7 +42,14 @@ struct Waiting {
     /// The receiver, and the broker epoch with which this broker connected; `None` while
     /// disconnected.
     open: Option<(ReplicaId, Writer)>,
-    frames: Vec<Outgoing>,
+    messages: Vec<AppendMessage>,
+}
+
+/// What has passed a connection together.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Traffic {
+    pub(super) frames: u64,
+    pub(super) bytes: usize,
 }
 
 impl Queue {
@@ -50,33 +63,33 @@ impl Queue {
             let mut waiting = self.waiting.lock();
             waiting.open = None;
             self.bytes.store(0, Relaxed);
-            self.frames.store(0, Relaxed);
-            std::mem::take(&mut waiting.frames)
+            self.messages.store(0, Relaxed);
+            std::mem::take(&mut waiting.messages)
         };
         // Buffers are freed without the lock.
         drop(gone);
     }
 
     /// Queues a message. Returns false in the cases of `ReplicationStreams::push`.
-    pub(super) fn push(&self, to: ReplicaId, message: &AppendMessage) -> bool {
-        let frame = message.frame();
-        // The receiver would close the connection because of this frame.
-        if frame.bytes() > APPEND_FRAME_BYTES_MAX {
+    pub(super) fn push(&self, to: ReplicaId, message: AppendMessage) -> bool {
+        let bytes = entry_bytes(&message);
+        // The receiver would close the connection because of its frame.
+        if PREFIX_BYTES + bytes > APPEND_FRAME_BYTES_MAX {
             return false;
         }
         let mut waiting = self.waiting.lock();
         if waiting.open != Some((to, message.append.from)) {
             return false;
         }
-        let bytes = self.bytes.load(Relaxed);
-        let frames = self.frames.load(Relaxed);
-        if frames >= QUEUED_MAX || (frames > 0 && bytes + frame.bytes() > QUEUED_BYTES_MAX) {
+        let queued_bytes = self.bytes.load(Relaxed);
+        let queued = self.messages.load(Relaxed);
+        if queued >= QUEUED_MAX || (queued > 0 && queued_bytes + bytes > QUEUED_BYTES_MAX) {
             return false;
         }
-        self.bytes.fetch_add(frame.bytes(), Relaxed);
-        self.frames.fetch_add(1, Relaxed);
-        let wakes = waiting.frames.is_empty();
-        waiting.frames.push(frame);
+        self.bytes.fetch_add(bytes, Relaxed);
+        self.messages.fetch_add(1, Relaxed);
+        let wakes = waiting.messages.is_empty();
+        waiting.messages.push(message);
         drop(waiting);
         if wakes {
             self.filled.notify_one();
@@ -84,28 +97,55 @@ impl Queue {
         true
     }
 
-    /// Writes queued messages until the socket fails. `count` gets the bytes of those that were
-    /// written together.
-    pub(super) async fn write(&self, half: &mut WriteHalf, count: impl Fn(usize)) -> io::Error {
-        let mut frames = Vec::new();
+    /// Writes queued messages to a follower of this `level`, until the socket fails.
+    pub(super) async fn write(
+        &self,
+        half: &mut WriteHalf,
+        level: FeatureLevel,
+        count: impl Fn(Traffic),
+    ) -> io::Error {
+        let mut taken = Vec::new();
+        let mut pieces = Vec::new();
         loop {
-            std::mem::swap(&mut self.waiting.lock().frames, &mut frames);
-            if frames.is_empty() {
+            if taken.is_empty() {
+                taken.shrink_to(RETAINED_MAX);
+                std::mem::swap(&mut self.waiting.lock().messages, &mut taken);
+            }
+            if taken.is_empty() {
                 // A push in between has left a permit, so this returns at once.
                 self.filled.notified().await;
                 continue;
             }
-            let mut written_bytes = 0;
-            let left = |bytes| {
-                written_bytes += bytes;
-                self.bytes.fetch_sub(bytes, Relaxed);
-                self.frames.fetch_sub(1, Relaxed);
-            };
-            let written = frame::write_frames(half, &mut frames, left).await;
-            count(written_bytes);
-            if let Err(error) = written {
+            let (messages, traffic) = encode_some(&taken, level, &mut pieces);
+            let bytes: usize = taken.drain(..messages).map(|message| entry_bytes(&message)).sum();
+            if let Err(error) = frame::write_frames(half, &mut pieces, |_bytes| {}).await {
                 return error;
             }
+            self.bytes.fetch_sub(bytes, Relaxed);
+            self.messages.fetch_sub(messages, Relaxed);
+            count(traffic);
         }
     }
+}
+
+/// Adds the frames for the first of `messages` to `pieces`, and returns how many messages they have.
+fn encode_some(
+    messages: &[AppendMessage],
+    level: FeatureLevel,
+    pieces: &mut Vec<Outgoing>,
+) -> (usize, Traffic) {
+    let mut encoded = 0;
+    let mut traffic = Traffic::default();
+    while encoded < messages.len() && traffic.bytes < TOGETHER_BYTES {
+        let first_piece = pieces.len();
+        if level.knows(Feature::JoinedAppends) {
+            encoded += joined::encode(&messages[encoded..], pieces);
+        } else {
+            pieces.push(messages[encoded].frame());
+            encoded += 1;
+        }
+        traffic.frames += 1;
+        traffic.bytes += pieces[first_piece..].iter().map(Outgoing::bytes).sum::<usize>();
+    }
+    (encoded, traffic)
 }

@@ -1,5 +1,6 @@
 //! Leaders and followers over loopback.
 
+mod joined_frames;
 mod several_connections;
 
 use std::ops::Range;
@@ -22,6 +23,7 @@ use crate::peer::{
     append::AppendAnswer,
     frame::{self, INCOMING_BYTES_MAX, Outgoing},
     hello::{self, Hello, Welcome},
+    joined,
     server::{self, PeerHandler, REPLY_BYTES_MAX, ReplySender},
 };
 
@@ -72,6 +74,7 @@ fn message(number: i64, batch: impl Into<Bytes>) -> AppendMessage {
             sent_at: UptimeMs(0),
         },
         batch: Some(batch.into()).filter(|batch| !batch.is_empty()),
+        is_quiet: false,
     }
 }
 
@@ -113,13 +116,14 @@ impl PeerHandler for Keeper {
     }
 
     fn pushed(&self, from: PeerIdentity, subject: Subject, body: Bytes, back: &ReplySender) {
-        assert_eq!(subject, Subject::Append);
-        let message = AppendMessage::decode(&from, body).unwrap();
-        for _ in 0..self.answers {
-            back.answer(answer(&message));
-        }
-        // The test may have ended.
-        drop(self.came.send(Came::Push(message)));
+        let each = |message| {
+            for _ in 0..self.answers {
+                back.answer(answer(&message));
+            }
+            // The test may have ended.
+            drop(self.came.send(Came::Push(message)));
+        };
+        joined::decode(&from, subject, body, each).unwrap();
     }
 
     fn ended(&self, from: PeerIdentity, lane: Lane) {
@@ -232,7 +236,7 @@ impl Leader {
 
     async fn is_disconnected(&mut self) {
         assert_eq!(self.change().await, Heard::Disconnected(identity(MEMBER), 0));
-        assert!(!self.streams.push(member(), &message(0, "")), "it is not connected");
+        assert!(!self.streams.push(member(), message(0, "")), "it is not connected");
     }
 
     async fn hears_nothing(&mut self) {
@@ -242,7 +246,7 @@ impl Leader {
 
     fn push_all(&self, numbers: Range<i64>) {
         for number in numbers {
-            assert!(self.streams.push(member(), &message(number, number.to_string())), "{number}");
+            assert!(self.streams.push(member(), message(number, number.to_string())), "{number}");
         }
     }
 }
@@ -253,12 +257,16 @@ async fn soon<T>(what: impl Future<Output = T>) -> T {
 
 /// Accepts one connection, completes the handshake, and then neither reads nor writes.
 async fn mute(listener: &TcpListener) -> (PeerReader, WriteHalf) {
+    mute_as(identity(MEMBER), listener).await
+}
+
+async fn mute_as(name: PeerIdentity, listener: &TcpListener) -> (PeerReader, WriteHalf) {
     let (stream, _) = listener.accept().await.unwrap();
     let (read_half, half) = stream.into_split();
     let mut reader = PeerReader::new(read_half, &crate::pool::Pool::new(INCOMING_BYTES_MAX));
     let greeting = reader.next().await.unwrap().unwrap();
     assert_eq!(Hello::decode(&greeting.body).unwrap().lane, Lane::Append);
-    let welcome = hello::encode_welcome(&Ok(identity(MEMBER)));
+    let welcome = hello::encode_welcome(&Ok(name));
     let mut frames = vec![Outgoing::new(Kind::Welcome, 0, None, welcome)];
     let mut half = half.into();
     frame::write_frames(&mut half, &mut frames, |_bytes| {}).await.unwrap();
@@ -320,7 +328,7 @@ async fn whatever_happens_a_connection_carries_a_beginning_of_what_it_took() {
         for _ in 0..random.random_range(1..60) {
             let batch = vec![7; random.random_range(0..100_000)];
             let message = message(number, batch);
-            if leader.streams.push(member(), &message) {
+            if leader.streams.push(member(), message.clone()) {
                 taken.push(message);
             } else {
                 lost = true;
@@ -348,7 +356,7 @@ async fn a_push_is_refused_and_never_waits_when_enough_bytes_wait() {
     leader.is_connected().await;
     let batch = Bytes::from(vec![1; 1 << 20]);
     let message = message(0, batch.clone());
-    let fill = || (0..1_000).take_while(|_| leader.streams.push(member(), &message)).count();
+    let fill = || (0..1_000).take_while(|_| leader.streams.push(member(), message.clone())).count();
     assert_eq!(fill(), (QUEUED_BYTES_MAX >> 20) - 1, "heads take something too");
     // The socket buffer takes some more, up to its limit.
     let mut more = 0;
@@ -372,7 +380,7 @@ async fn a_push_is_refused_when_enough_messages_wait() {
     let mut leader = Leader::start(vec![peer(listener.local_addr().unwrap().port())]);
     let _there = mute(&listener).await;
     leader.is_connected().await;
-    let taken = (0..).take_while(|number| leader.streams.push(member(), &message(*number, "")));
+    let taken = (0..).take_while(|number| leader.streams.push(member(), message(*number, "")));
     assert_eq!(taken.count(), QUEUED_MAX);
 }
 
@@ -385,14 +393,14 @@ async fn a_large_batch_passes_whole_and_one_that_cannot_be_read_does_not_leave()
     let mut batch = vec![0_u8; 8 << 20];
     StdRng::seed_from_u64(seed).fill(&mut batch[..]);
     let large = message(1, batch);
-    assert!(leader.streams.push(member(), &large));
+    assert!(leader.streams.push(member(), large.clone()));
     assert!(node.pushed().await == large, "seed {seed}");
     let largest = message(2, vec![5; walrus_types::limits::BATCH_BYTES_MAX]);
-    assert!(leader.streams.push(member(), &largest));
-    assert!(!leader.streams.push(member(), &message(3, "x")), "nothing fits beside it");
+    assert!(leader.streams.push(member(), largest.clone()));
+    assert!(!leader.streams.push(member(), message(3, "x")), "nothing fits beside it");
     assert!(node.pushed().await == largest);
     let too_large = message(4, vec![5; frame::APPEND_FRAME_BYTES_MAX]);
-    assert!(!leader.streams.push(member(), &too_large));
+    assert!(!leader.streams.push(member(), too_large.clone()));
     leader.push_all(5..6);
     assert_eq!(node.pushed().await, message(5, "5"), "the connection is still there");
 }
@@ -429,11 +437,11 @@ async fn nobody_but_the_expected_disk_is_fed() {
     leader.hears_nothing().await;
     leader.streams.set_peers(vec![peer(node.port)]);
     leader.is_connected().await;
-    assert!(leader.streams.push(member(), &message(1, "")));
+    assert!(leader.streams.push(member(), message(1, "")));
     for to in
         [ReplicaId { storage: storage(5), ..member() }, ReplicaId { node: NodeId(5), ..member() }]
     {
-        assert!(!leader.streams.push(to, &message(1, "")), "{to:?}");
+        assert!(!leader.streams.push(to, message(1, "")), "{to:?}");
     }
 }
 
@@ -475,7 +483,7 @@ async fn a_peer_that_comes_and_goes_at_once_is_told_in_turn_and_not_forgotten() 
     }
     leader.streams.set_peers(vec![peer(node.port)]);
     soon(async {
-        while !leader.streams.push(member(), &message(1, "")) {
+        while !leader.streams.push(member(), message(1, "")) {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     })
@@ -498,12 +506,12 @@ async fn each_broker_epoch_has_its_own_connection() {
     leader.is_connected().await;
     let mut next = message(1, "");
     next.append.from.broker_epoch = BrokerEpoch(2);
-    assert!(!leader.streams.push(member(), &next), "it did not connect as that");
+    assert!(!leader.streams.push(member(), next.clone()), "it did not connect as that");
     leader.peers.set_broker_epoch(BrokerEpoch(2));
     leader.is_disconnected().await;
     leader.is_connected().await;
-    assert!(!leader.streams.push(member(), &message(1, "")), "that connection is over");
-    assert!(leader.streams.push(member(), &next));
+    assert!(!leader.streams.push(member(), message(1, "")), "that connection is over");
+    assert!(leader.streams.push(member(), next.clone()));
     assert_eq!(node.pushed().await, next);
 }
 

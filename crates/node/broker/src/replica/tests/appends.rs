@@ -187,8 +187,13 @@ impl Slow {
 
     fn push(&self, at: i64, batch: bool, back: &ReplySender) {
         let batch = batch.then(|| batch_of(at, 2, 1));
-        let message =
-            AppendMessage { partition: P, base: Offset(0), append: append(2, 1, at, 0), batch };
+        let message = AppendMessage {
+            partition: P,
+            base: Offset(0),
+            append: append(2, 1, at, 0),
+            batch,
+            is_quiet: false,
+        };
         self.replicas.appended(from(writer(1, 1)), message, back);
     }
 
@@ -316,4 +321,20 @@ async fn files_that_go_while_a_leader_writes_are_no_failure() {
     let refusal = node.refusal(writer(1, 1), 0, append(2, 1, 4, 0), Some(batch_of(4, 2, 1))).await;
     assert_eq!(refusal, Refusal::NotYet { applied: world.metadata.applied() });
     assert!(node.replicas.slots.read().is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_quiet_message_brings_the_high_watermark_and_is_answered_only_to_reject_it() {
+    let world = World::new();
+    let node = world.node(2);
+    node.feed(0, 4, 0).await;
+    let back = ReplySender::default();
+    for (leader, is_answered) in [(writer(1, 1), false), (writer(3, 1), true)] {
+        let append = append(2, 1, 4, 4);
+        let message =
+            AppendMessage { partition: P, base: Offset(0), append, batch: None, is_quiet: true };
+        node.replicas.appended(from(leader), message, &back);
+        assert_eq!(!back.take().unwrap().is_empty(), is_answered, "{leader:?}");
+    }
+    assert_eq!(node.replicas.readable(segment(0, 1)).await.unwrap().1, Offset(4));
 }

@@ -331,7 +331,8 @@ pub(super) fn from(writer: Writer) -> PeerIdentity {
 
 impl Node {
     pub(super) fn push(&self, writer: Writer, base: i64, append: Append, batch: Option<Bytes>) {
-        let message = AppendMessage { partition: P, base: Offset(base), append, batch };
+        let message =
+            AppendMessage { partition: P, base: Offset(base), append, batch, is_quiet: false };
         self.replicas.appended(from(writer), message, &self.back);
     }
 

@@ -130,6 +130,11 @@ pub(super) const CLIENTS: &[Family] = &[
          partitions",
         |node, out| out.one(node.counts.fetch_reads),
     ),
+    Family::counter(
+        "walrus_replication_messages_total",
+        "Messages that this node has exchanged with its followers; one may have many batches",
+        |node, out| out.one(node.facts.replication_messages),
+    ),
     Family::gauge(
         "walrus_request_memory_bytes",
         "Memory that requests in progress hold",

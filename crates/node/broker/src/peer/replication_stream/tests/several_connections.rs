@@ -36,7 +36,10 @@ async fn connect_to(listener: &TcpListener) -> (Leader, Vec<(PeerReader, WriteHa
 
 async fn receive(reader: &mut PeerReader) -> AppendMessage {
     let frame = soon(reader.next()).await.unwrap().unwrap();
-    AppendMessage::decode(&identity(LEADER), frame.body).unwrap()
+    let mut first = None;
+    let keep_first = |message| first = first.take().or(Some(message));
+    joined::decode(&identity(LEADER), Subject::Appends, frame.body, keep_first).unwrap();
+    first.unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -47,7 +50,7 @@ async fn the_messages_of_each_partition_arrive_in_order() {
     all_are_connected(&mut leader).await;
     for number in 0..EACH {
         for index in PARTITIONS {
-            assert!(leader.streams.push(member(), &message_of(index, number)));
+            assert!(leader.streams.push(member(), message_of(index, number)));
         }
     }
     let mut arrived: BTreeMap<i32, Vec<i64>> = BTreeMap::new();
@@ -72,7 +75,11 @@ async fn a_lost_connection_stops_only_its_partitions_and_they_resume_on_the_next
     for index in PARTITIONS {
         let message = message_of(index, 0);
         let is_stopped = leader.streams.connection_of(message.partition) == lost;
-        assert_eq!(leader.streams.push(member(), &message), !is_stopped, "partition {index}");
+        assert_eq!(
+            leader.streams.push(member(), message.clone()),
+            !is_stopped,
+            "partition {index}"
+        );
         if is_stopped {
             stopped.push(message);
         }
@@ -85,7 +92,7 @@ async fn a_lost_connection_stops_only_its_partitions_and_they_resume_on_the_next
     let (mut reader, _half) = soon(mute(&listener)).await;
     assert_eq!(leader.change().await, Heard::Connected(identity(MEMBER), lost));
     for message in stopped {
-        assert!(leader.streams.push(member(), &message));
+        assert!(leader.streams.push(member(), message.clone()));
         assert_eq!(receive(&mut reader).await, message);
     }
     leader.hears_nothing().await;
