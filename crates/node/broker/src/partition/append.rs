@@ -13,10 +13,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use tokio::{
-    sync::{Notify, oneshot},
-    time::Instant,
-};
+use tokio::{sync::Notify, time::Instant};
 use tracing::error;
 use walrus_controller::liveness::PartitionLease;
 use walrus_metadata::{Chain, Placement};
@@ -25,8 +22,8 @@ use walrus_replication::{
     ReplicaId, UptimeMs, isr::OutOfSync,
 };
 use walrus_storage::{
-    segment::{AppendError, Segment},
-    wal::Done,
+    segment::{Admission, AppendError, Segment},
+    wal::{Lsn, WalFailed},
 };
 use walrus_types::{
     Epoch, Offset, TimestampMs, TopicPartition, batch, batch::BatchHeader, planted,
@@ -35,7 +32,8 @@ use walrus_types::{
 use super::{
     followers::{self, Followers, Tail},
     leader_context::LeaderContext,
-    outcome::{Appended, Outcome, Prepared, Receipt},
+    outcome::{Appended, Prepared},
+    receipts::{Answer, Receipt},
     refused::Origin,
     unavailable::Unavailable,
     waiters::{Ack, AckQueue},
@@ -107,7 +105,7 @@ pub(super) struct Parked {
 /// Who learns of the outcome of an append.
 #[derive(Debug)]
 pub(super) struct ReplyTo {
-    answer: oneshot::Sender<Outcome>,
+    answer: Answer,
     origin: Option<Origin>,
 }
 
@@ -117,7 +115,7 @@ impl ReplyTo {
         if let Some(origin) = self.origin {
             origin.note(&why, now);
         }
-        tell(self.answer, Err(why));
+        self.answer.send(Err(why));
     }
 }
 
@@ -199,7 +197,9 @@ impl Partition {
     /// Assigns offsets to the batch and passes it to the store. Batches of one caller keep their
     /// order.
     pub fn append(self: &Arc<Self>, batch: Prepared, acks: Acks, now: UptimeMs) -> Receipt {
-        self.append_from(None, batch, acks, now)
+        let (answer, receipt) = Receipt::single();
+        self.append_from(None, batch, acks, answer, now);
+        receipt
     }
 
     /// As [`Partition::append`] for a client's batch, which has an `origin` if it has no sequence
@@ -209,9 +209,10 @@ impl Partition {
         origin: Option<Origin>,
         batch: Prepared,
         acks: Acks,
+        answer: Answer,
         now: UptimeMs,
-    ) -> Receipt {
-        self.append_locked(&mut self.core.lock(), batch, origin, acks, now)
+    ) {
+        self.append_locked(&mut self.core.lock(), batch, origin, acks, answer, now);
     }
 
     /// When a producer without idempotence last sent a batch.
@@ -230,9 +231,9 @@ impl Partition {
         batch: Prepared,
         origin: Option<Origin>,
         acks: Acks,
+        answer: Answer,
         now: UptimeMs,
-    ) -> Receipt {
-        let (answer, receiver) = oneshot::channel();
+    ) {
         core.written += batch.bytes.len() as u64;
         if origin.is_some() {
             core.unsequenced_at = Some(now);
@@ -240,22 +241,21 @@ impl Partition {
         let reply = ReplyTo { answer, origin };
         if let Some(before) = self.refused_before(&batch.header, &reply, now) {
             reply.refuse(before, now);
-            return Receipt::new(receiver);
+            return;
         }
         if let Err(why) = self.check_open(core, now) {
             self.refuse(&batch.header, why, reply);
-            return Receipt::new(receiver);
+            return;
         }
         let judged = core.leader.append(&batch.header, acks, now);
         if judged == Ok(Accepted::Parked) {
             let before = if core.parked.is_empty() { 0 } else { core.parked_bytes };
             core.parked_bytes = before + batch.bytes.len();
-            core.parked.push_back(Parked { batch, acks, reply });
+            core.parked.push_back(Parked { batch: batch.detached(), acks, reply });
         } else {
             self.carry_out(core, judged, Parked { batch, acks, reply });
             self.roll_if_due(core, now);
         }
-        Receipt::new(receiver)
     }
 
     pub(super) fn check_open(&self, core: &Core, now: UptimeMs) -> Result<(), AppendFailure> {
@@ -336,7 +336,7 @@ impl Partition {
             Ok(Accepted::Duplicate { base, end, timestamp, committed }) => {
                 let appended = place(base, timestamp);
                 if committed {
-                    tell(reply.answer, Ok(appended));
+                    reply.answer.send(Ok(appended));
                 } else {
                     core.wait_for(end, appended, acks, reply.answer);
                 }
@@ -358,15 +358,10 @@ impl Partition {
         batch::set_place(&mut bytes, base, epoch);
         let end = base.plus(i64::from(batch.header.last_offset_delta) + 1);
         let done = self.done(epoch, end);
-        let bytes = bytes.freeze();
-        let tail =
-            core.followers.is_some().then(|| Tail { prev_end: base, end, batch: bytes.clone() });
-        match core.open.append_admitted(bytes, done) {
+        match core.open.append_with(bytes.freeze(), Admission::Admitted, done) {
             Ok(stored) => {
-                assert_eq!(stored, end, "the store and the leader disagree on the log end offset");
-                if let Some(tail) = tail {
-                    self.replicate(core, &tail);
-                }
+                assert_eq!(stored.end, end, "the store and the leader disagree on the log end");
+                self.replicate(core, &Tail { prev_end: base, end, batch: stored.batch });
                 Ok(())
             }
             Err(refused) => {
@@ -398,12 +393,16 @@ impl Partition {
     }
 
     /// The callback for a batch that ends at `end`, in the segment of `epoch`.
-    pub(super) fn done(self: &Arc<Self>, epoch: Epoch, end: Offset) -> Done {
+    pub(super) fn done(
+        self: &Arc<Self>,
+        epoch: Epoch,
+        end: Offset,
+    ) -> impl FnOnce(Result<Lsn, WalFailed>) + use<> {
         let partition = Arc::clone(self);
-        Box::new(move |outcome| match outcome {
+        move |outcome| match outcome {
             Ok(_lsn) => partition.flushed(epoch, end),
             Err(why) => partition.failed(&AppendFailure::Storage(why.to_string())),
-        })
+        }
     }
 
     /// Called by the WAL thread: everything below `end` is durable.
@@ -549,22 +548,11 @@ impl Partition {
 }
 
 impl Core {
-    fn wait_for(
-        &mut self,
-        end: Offset,
-        appended: Appended,
-        acks: Acks,
-        answer: oneshot::Sender<Outcome>,
-    ) {
+    fn wait_for(&mut self, end: Offset, appended: Appended, acks: Acks, answer: Answer) {
         match acks {
-            Acks::None => tell(answer, Ok(appended)),
+            Acks::None => answer.send(Ok(appended)),
             Acks::Leader => self.flushed.push(Ack { end, appended, answer }),
             Acks::All => self.committed.push(Ack { end, appended, answer }),
         }
     }
-}
-
-/// The client may have disconnected; the batch stays in the log.
-fn tell(answer: oneshot::Sender<Outcome>, outcome: Outcome) {
-    drop(answer.send(outcome));
 }

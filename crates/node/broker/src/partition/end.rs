@@ -14,7 +14,7 @@ use walrus_replication::{
     Accepted, Advance, AppendFailure, OpenSegment, ProducerTable, ReplicaSegment, RollReason,
     Rolled, UptimeMs, WrittenBy,
 };
-use walrus_storage::segment::{AppendError, Segment};
+use walrus_storage::segment::{Admission, AppendError, Segment};
 use walrus_types::{Epoch, Offset, batch, batch::BatchHeader, planted};
 
 use super::{
@@ -209,7 +209,7 @@ impl Partition {
         let mut bytes = BytesMut::from(batch);
         batch::set_place(&mut bytes, header.base_offset, epoch);
         let done = self.done(epoch, header.end());
-        core.open.append_admitted(bytes.freeze(), done).map(|_end| ())
+        core.open.append_with(bytes.freeze(), Admission::Admitted, done).map(|_stored| ())
     }
 
     /// Uncommitted batches cannot be copied to the next segment. Their offsets are taken, so the

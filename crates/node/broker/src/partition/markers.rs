@@ -50,7 +50,12 @@ impl Partition {
         let batch = Prepared::own(&marker::build(producer, marker, clock.now()));
         let mut core = self.core.lock();
         let is_due = self.is_due(&mut core, producer.id, sender)?;
-        Ok(is_due.then(|| self.append_locked(&mut core, batch, None, Acks::All, clock.uptime())))
+        if !is_due {
+            return Ok(None);
+        }
+        let (answer, receipt) = Receipt::single();
+        self.append_locked(&mut core, batch, None, Acks::All, answer, clock.uptime());
+        Ok(Some(receipt))
     }
 
     /// Whether [`Partition::append_marker`] would append, for a caller that is the only writer of

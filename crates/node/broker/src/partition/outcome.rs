@@ -1,15 +1,15 @@
 //! A batch on its way into the log, and the outcome of its append.
 
 use bytes::BytesMut;
-use tokio::{sync::oneshot, time::Instant};
+use tokio::time::Instant;
 use walrus_replication::AppendFailure;
 use walrus_types::{Offset, TimestampMs, batch::BatchHeader};
 
-/// A checked batch in a buffer of its own, so that the leader can write offsets into it.
+/// A checked batch, into which the leader can write offsets.
 #[derive(Debug)]
 pub struct Prepared {
     pub header: BatchHeader,
-    /// Exactly one batch.
+    /// Exactly one batch. It may share its buffer with the other batches of a request.
     pub bytes: BytesMut,
     /// Whether the broker set the timestamps (`LogAppendTime`).
     pub stamped: bool,
@@ -24,6 +24,12 @@ impl Prepared {
         let header = BatchHeader::parse(batch).expect("the broker builds whole batches");
         Self { header, bytes: BytesMut::from(batch), stamped: false }
     }
+
+    /// Copies the batch, so that it does not keep its whole request in memory while it waits.
+    #[must_use]
+    pub fn detached(self) -> Self {
+        Self { bytes: BytesMut::from(&self.bytes[..]), ..self }
+    }
 }
 
 /// The position of an appended batch.
@@ -37,61 +43,7 @@ pub struct Appended {
     pub flushed_at: Option<Instant>,
 }
 
-/// Returns the outcome of an append, at once or later.
-#[derive(Debug)]
-pub struct Receipt {
-    answer: oneshot::Receiver<Outcome>,
-    /// Set when [`Receipt::refusal`] has already received the outcome.
-    known: Option<Outcome>,
-}
-
 pub type Outcome = Result<Appended, AppendFailure>;
-
-impl Receipt {
-    pub(super) const fn new(answer: oneshot::Receiver<Outcome>) -> Self {
-        Self { answer, known: None }
-    }
-
-    /// Waits for the outcome until `deadline`.
-    ///
-    /// # Errors
-    /// [`AppendFailure::Unknown`] after the deadline: the batch may still be committed.
-    pub async fn wait(mut self, deadline: Instant) -> Outcome {
-        // An outcome that is already there counts even with a deadline of zero.
-        self.look();
-        if let Some(outcome) = self.known {
-            return outcome;
-        }
-        match tokio::time::timeout_at(deadline, self.answer).await {
-            Ok(Ok(outcome)) => outcome,
-            // The partition was dropped, or the deadline has passed.
-            Ok(Err(_)) | Err(_) => Err(AppendFailure::Unknown),
-        }
-    }
-
-    /// Waits for the outcome without a deadline.
-    ///
-    /// # Errors
-    /// [`AppendFailure::Unknown`] when the partition was dropped.
-    pub async fn outcome(self) -> Outcome {
-        match self.known {
-            Some(outcome) => outcome,
-            None => self.answer.await.unwrap_or(Err(AppendFailure::Unknown)),
-        }
-    }
-
-    /// The error, if the append was refused at once.
-    pub fn refusal(&mut self) -> Option<&AppendFailure> {
-        self.look();
-        self.known.as_ref()?.as_ref().err()
-    }
-
-    fn look(&mut self) {
-        if self.known.is_none() {
-            self.known = self.answer.try_recv().ok();
-        }
-    }
-}
 
 impl Appended {
     #[cfg(test)]

@@ -2,18 +2,17 @@
 
 use std::collections::VecDeque;
 
-use tokio::sync::oneshot;
 use walrus_replication::AppendFailure;
 use walrus_types::Offset;
 
-use super::outcome::{Appended, Outcome};
+use super::{outcome::Appended, receipts::Answer};
 
 /// A producer's request that waits for the end of its batch.
 #[derive(Debug)]
 pub(super) struct Ack {
     pub(super) end: Offset,
     pub(super) appended: Appended,
-    pub(super) answer: oneshot::Sender<Outcome>,
+    pub(super) answer: Answer,
 }
 
 /// Requests that wait for the same mark (flushed here, or committed), by offset.
@@ -33,8 +32,7 @@ impl AckQueue {
     pub(super) fn reached(&mut self, mark: Offset) {
         while self.waiting.front().is_some_and(|ack| ack.end <= mark) {
             if let Some(Ack { appended, answer, .. }) = self.waiting.pop_front() {
-                // The client may have disconnected; its batch stays in the log.
-                drop(answer.send(Ok(appended)));
+                answer.send(Ok(appended));
             }
         }
     }
@@ -50,7 +48,7 @@ impl AckQueue {
 
     pub(super) fn fail(&mut self, failure: &AppendFailure) {
         for ack in self.waiting.drain(..) {
-            drop(ack.answer.send(Err(failure.clone())));
+            ack.answer.send(Err(failure.clone()));
         }
     }
 }
@@ -58,19 +56,20 @@ impl AckQueue {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::partition::Receipt;
 
     #[test]
     fn acks_are_answered_in_the_order_of_their_offsets_and_not_before() {
         let mut acks = AckQueue::default();
         let mut answers = Vec::new();
         for end in [5, 9, 7] {
-            let (answer, receiver) = oneshot::channel();
+            let (answer, receipt) = Receipt::single();
             acks.push(Ack { end: Offset(end), appended: Appended::at(Offset(end - 1)), answer });
-            answers.push((end, receiver));
+            answers.push((end, receipt));
         }
         acks.reached(Offset(7));
-        for (end, receiver) in &mut answers {
-            assert_eq!(receiver.try_recv().is_ok(), *end <= 7, "end {end}");
+        for (end, receipt) in &answers {
+            assert_eq!(receipt.known().is_some(), *end <= 7, "end {end}");
         }
     }
 }

@@ -15,8 +15,8 @@ use walrus_replication::{
     ReplicaSegment, Sealing, Taken,
 };
 use walrus_storage::{
-    segment::{AppendError, Segment},
-    wal::Done,
+    segment::{Admission, AppendError, Segment},
+    wal::{Lsn, WalFailed},
 };
 use walrus_types::{Offset, SegmentId, StorageId, TopicPartition, batch::BatchHeader};
 
@@ -203,10 +203,10 @@ impl Replica {
             Taken::Known(position) => Ok(Some(position)),
             Taken::Store { end } => {
                 let replica = Arc::clone(self);
-                let done: Done = Box::new(move |outcome| match outcome {
+                let done = move |outcome| match outcome {
                     Ok(_lsn) => replica.flushed(end),
                     Err(why) => replica.failed(&why),
-                });
+                };
                 self.store(&mut core, bytes, end, done)?;
                 Ok(None)
             }
@@ -231,14 +231,14 @@ impl Replica {
         let fences = fences.read();
         if let Taken::Store { end } = core.decider.copy(storage, header, upto, &fences)? {
             let replica = Arc::clone(self);
-            let done: Done = Box::new(move |outcome| match outcome {
+            let done = move |outcome| match outcome {
                 Ok(_lsn) => {
                     replica.flushed(end);
                     // The caller may have timed out.
                     let _heard = flushed.send(());
                 }
                 Err(why) => replica.failed(&why),
-            });
+            };
             self.store(&mut core, bytes, end, done)?;
         } else {
             // The batch exists already; the caller waits for its durability at the end.
@@ -253,11 +253,11 @@ impl Replica {
         core: &mut Core,
         bytes: Bytes,
         end: Offset,
-        done: Done,
+        done: impl FnOnce(Result<Lsn, WalFailed>) + Send + 'static,
     ) -> Result<(), NotTaken> {
-        let refused = match self.segment.append(bytes, done) {
+        let refused = match self.segment.append_with(bytes, Admission::WithinLimits, done) {
             Ok(stored) => {
-                assert_eq!(stored, end, "the store and the replica disagree on the log end offset");
+                assert_eq!(stored.end, end, "the store and the replica disagree on the log end");
                 return Ok(());
             }
             Err(refused) => refused,
@@ -310,7 +310,7 @@ impl Replica {
     }
 
     /// The WAL failed: accepted batches may or may not be on disk.
-    fn failed(&self, why: &walrus_storage::wal::WalFailed) {
+    fn failed(&self, why: &WalFailed) {
         let mut core = self.core.lock();
         core.decider.failed();
         warn!(segment = %self.id, %why, "replica failed: it accepts no more appends");

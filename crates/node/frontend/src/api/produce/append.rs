@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::FutureExt as _;
 use tokio::{task::JoinHandle, time::Instant};
-use walrus_broker::partition::{AppendFailure, Appended, Prepared, Receipt};
+use walrus_broker::partition::{AppendFailure, Appended, Prepared, Receipt, Receipts};
 use walrus_replication::UptimeMs;
 use walrus_types::TimestampMs;
 
@@ -53,6 +53,7 @@ struct Appender<'a> {
     frontend: &'a Frontend,
     client: &'a Client,
     buffer: Buffer,
+    receipts: Receipts,
     /// The end of the waits for room in a partition, and for a mirror's link.
     patient_until: Instant,
     now: TimestampMs,
@@ -69,12 +70,13 @@ pub(super) async fn all(
     patient_until: Instant,
 ) -> Vec<Part<Sent>> {
     let admitted = parts.iter().filter_map(|part| part.batch.as_ref().ok());
-    let admitted_bytes = admitted.map(|admitted| admitted.place.len()).sum();
+    let admitted_bytes = admitted.clone().map(|admitted| admitted.place.len()).sum();
     let clock = frontend.broker.clock;
     let mut appender = Appender {
         frontend,
         client,
         buffer: Buffer::of(frame, admitted_bytes),
+        receipts: Receipts::for_batches(admitted.count()),
         patient_until,
         now: clock.now(),
         uptime: clock.uptime(),
@@ -121,7 +123,7 @@ impl Appender<'_> {
         if is_linked && (topic.topic.mirrored_by().is_some() || partition.is_mirror()) {
             let write = MirrorWrite {
                 partition: Arc::clone(&partition),
-                batch,
+                batch: batch.detached(),
                 origin: origin.clone(),
                 until: self.patient_until,
             };
@@ -130,7 +132,8 @@ impl Appender<'_> {
                 Forwarded::Promoted(returned) => batch = returned,
             }
         }
-        let receipt = partition.append_from(origin, batch, acks, self.uptime);
+        let (answer, receipt) = self.receipts.issue();
+        partition.append_from(origin, batch, acks, answer, self.uptime);
         Ok(sent(Acknowledgement::Appended(receipt)))
     }
 

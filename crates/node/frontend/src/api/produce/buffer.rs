@@ -1,23 +1,23 @@
 //! Gives each batch of a request bytes that its leader can write offsets into.
 //!
-//! Large batches stay where they have arrived, and the hot tail and the followers' queues share them
-//! there. The whole buffer then stays in memory as long as one of them does, so small ones are copied.
+//! Batches stay where they have arrived, and the hot tail and the followers' queues share the large ones
+//! there. The whole buffer then stays in memory as long as one of them does. So a batch is copied here if
+//! it has too small a part of the buffer, unless the store will copy it anyway.
 
 use std::ops::Range;
 
 use bytes::{Buf as _, Bytes, BytesMut};
-use walrus_types::limits::SHARED_BATCH_BYTES_MIN;
-
-/// A batch keeps at most this many times its own size in memory. It does so only if the other
-/// batches of its request are rejected by their partitions, or leave the hot tail earlier.
-const KEPT_TIMES_MAX: usize = 8;
+use walrus_types::limits::{SHARED_BATCH_BYTES_MIN, keeps_too_much};
 
 /// The frame of a request.
-pub(super) enum Buffer {
-    /// Nobody else refers to the frame. `rest` is its part from `at` on.
-    Own { rest: BytesMut, at: usize, kept_bytes_min: usize },
-    /// All batches are copied.
-    Shared(Bytes),
+pub(super) struct Buffer {
+    /// The part of the frame from `at` on.
+    rest: BytesMut,
+    at: usize,
+    /// The memory that the frame takes.
+    capacity: usize,
+    /// Most of that is not used by batches.
+    is_sparse: bool,
 }
 
 /// The position of `batch` in `frame`.
@@ -34,31 +34,22 @@ pub(super) fn place_in(frame: &[u8], batch: &[u8]) -> Range<usize> {
 impl Buffer {
     /// `batch_bytes` is the size of all batches that will be taken.
     pub(super) fn of(frame: Bytes, batch_bytes: usize) -> Self {
-        if batch_bytes < SHARED_BATCH_BYTES_MIN {
-            return Self::Shared(frame);
-        }
-        match frame.try_into_mut() {
-            Ok(own) if own.capacity() <= 2 * batch_bytes => {
-                let kept_bytes_min =
-                    SHARED_BATCH_BYTES_MIN.max(own.capacity().div_ceil(KEPT_TIMES_MAX));
-                Self::Own { rest: own, at: 0, kept_bytes_min }
-            }
-            Ok(mostly_unused) => Self::Shared(mostly_unused.freeze()),
-            Err(shared) => Self::Shared(shared),
-        }
+        // This copies the frame if it shares its buffer with the next request.
+        let rest = BytesMut::from(frame);
+        let capacity = rest.capacity();
+        Self { rest, at: 0, capacity, is_sparse: capacity > 2 * batch_bytes }
     }
 
     /// The batch at `place`, which must lie behind those that were taken before.
     pub(super) fn take(&mut self, place: Range<usize>) -> BytesMut {
-        match self {
-            Self::Shared(frame) => BytesMut::from(&frame[place]),
-            Self::Own { rest, at, kept_bytes_min } => {
-                rest.advance(place.start - *at);
-                *at = place.end;
-                let batch = rest.split_to(place.len());
-                if batch.len() >= *kept_bytes_min { batch } else { BytesMut::from(&batch[..]) }
-            }
+        self.rest.advance(place.start - self.at);
+        self.at = place.end;
+        let batch = self.rest.split_to(place.len());
+        let is_wasteful = self.is_sparse && batch.len() >= SHARED_BATCH_BYTES_MIN;
+        if is_wasteful || keeps_too_much(batch.len(), self.capacity) {
+            return BytesMut::from(&batch[..]);
         }
+        batch
     }
 }
 
@@ -97,7 +88,11 @@ mod tests {
     fn a_batch_that_would_keep_much_more_than_itself_in_memory_is_copied() {
         assert_eq!(kept(frame(200_000), &[90_000, 20_000, 80_000]), [true, false, true]);
         assert_eq!(kept(frame(200_000), &[90_000]), [false], "the others were rejected");
-        assert_eq!(kept(frame(12_000), &[5_000, 5_000]), [false, false]);
+    }
+
+    #[test]
+    fn small_batches_are_not_copied_twice() {
+        assert_eq!(kept(frame(200_000), &[5_000, 5_000]), [true, true]);
     }
 
     #[test]
