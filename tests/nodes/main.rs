@@ -67,5 +67,6 @@ mod truncation;
 mod unconfirmed_leader;
 mod unreachable;
 mod wall_clock;
+mod wide_requests;
 mod workloads;
 mod zones;

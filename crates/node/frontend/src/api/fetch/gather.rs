@@ -1,6 +1,7 @@
 //! Reads the partitions of one Fetch until `min_bytes` are available or `max_wait_ms` is over.
 
 mod idle;
+mod pass;
 mod response;
 
 use std::{pin::pin, sync::Arc, time::Duration};
@@ -294,48 +295,31 @@ impl Gathering {
         }
     }
 
-    async fn pass(&self, wanted: &[(Key, PartitionRequest)]) -> ReadPass {
-        let mut pass = ReadPass {
-            found: Vec::with_capacity(wanted.len()),
-            total: 0,
-            is_due: false,
-            charges: vec![],
-            has_dropped_records: false,
-        };
-        for (key, wanted) in wanted {
-            let (topic, opened) = self.open(key, wanted.from).await;
-            let left = self.bytes_max.saturating_sub(pass.total);
-            let (partition, outcome) = match opened {
-                Ok(partition) => {
-                    let first = pass.total == 0;
-                    let mut read = self.read(&partition, *wanted, left, first).await;
-                    if matches!(read, Err(FetchFailure::Storage(_))) {
-                        // Retention or compaction may have removed the segment during the read.
-                        read = self.read(&partition, *wanted, left, first).await;
-                    }
-                    self.note(partition.id(), wanted.from, &read);
-                    let read = read.map(|(records, charge)| {
-                        pass.charges.extend(charge);
-                        records
-                    });
-                    let read = read.map_err(|why| Refusal::from(&why));
-                    (Some(partition), read)
+    /// Reads one partition, with at most `left` bytes unless it is the `first` that has records.
+    async fn read_partition(
+        &self,
+        (key, wanted): &(Key, PartitionRequest),
+        left: usize,
+        first: bool,
+    ) -> (PartitionRead, Option<Charge>) {
+        let (topic, opened) = self.open(key, wanted.from).await;
+        let (partition, read) = match opened {
+            Ok(partition) => {
+                let mut read = self.read(&partition, *wanted, left, first).await;
+                if matches!(read, Err(FetchFailure::Storage(_))) {
+                    // Retention or compaction may have removed the segment during the read.
+                    read = self.read(&partition, *wanted, left, first).await;
                 }
-                Err(refusal) => (None, Err(refusal)),
-            };
-            pass.total += outcome.as_ref().map_or(0, |records| records.total);
-            pass.is_due |= !outcome
-                .as_ref()
-                .is_ok_and(|records| records.nearer.is_none() && !records.has_more);
-            pass.found.push(PartitionRead {
-                key: key.clone(),
-                wanted: *wanted,
-                topic,
-                outcome,
-                partition,
-            });
-        }
-        pass
+                self.note(partition.id(), wanted.from, &read);
+                (Some(partition), read.map_err(|why| Refusal::from(&why)))
+            }
+            Err(refusal) => (None, Err(refusal)),
+        };
+        let (outcome, charge) = match read {
+            Ok((records, charge)) => (Ok(records), charge),
+            Err(refusal) => (Err(refusal), None),
+        };
+        (PartitionRead { key: key.clone(), wanted: *wanted, topic, outcome, partition }, charge)
     }
 
     /// Records whether the client can continue, for the health check.
