@@ -19,6 +19,7 @@ pub mod rare;
 pub mod size;
 pub mod time;
 pub mod units;
+pub mod wakes;
 
 pub use acl_name::AclName;
 pub use ids::{

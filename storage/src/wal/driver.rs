@@ -12,11 +12,11 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use walrus_types::wakes;
 
 use super::{
     Completion, Lsn, WalFailed, WalFault,
     caller::{Log, OnHang, WATCH},
-    completion,
     core::{Blocked, Core, Plan},
     format,
     overlap::{Overlap, SLOW_FLUSH, Start},
@@ -334,7 +334,11 @@ impl Driver {
             self.last_group =
                 LastGroup { entries: flight.dones.len(), flush_time: flight.begun.elapsed() };
             self.adapt_to(self.last_group.flush_time);
-            completion::report_group(flight.dones, flight.lsn);
+            wakes::together(|| {
+                for done in flight.dones {
+                    done.report(Ok(flight.lsn));
+                }
+            });
         }
     }
 

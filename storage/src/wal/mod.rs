@@ -35,7 +35,6 @@ mod types;
 
 pub use self::caller::{Caller, WriteTurn};
 pub(crate) use completion::Completion;
-pub use completion::wake_after_group;
 pub use config::WalConfig;
 pub use erase::Erasure;
 pub use find::exists;

@@ -5,11 +5,13 @@ use std::{future::poll_fn, pin::Pin};
 use tokio::runtime::Handle;
 use walrus_host::PerProcess;
 use walrus_storage::wal::{Caller, WriteTurn};
+use walrus_types::wakes;
 
 /// One worker of the runtime at most waits for a flush.
 static TURN: PerProcess<WriteTurn> = PerProcess::new(WriteTurn::default);
 
-/// Runs `reading`. Whenever it has to wait, the batches that it has appended go to the disk together.
+/// Runs `reading`. Whenever it has to wait, the batches that it has appended go to the disk together,
+/// and to each follower in one message.
 pub async fn with_own_flush<F: Future>(mut reading: Pin<&mut F>) -> F::Output {
     let runtime = Handle::current();
     let has_others = runtime.metrics().num_workers() > 1;
@@ -20,7 +22,7 @@ pub async fn with_own_flush<F: Future>(mut reading: Pin<&mut F>) -> F::Output {
             if !has_others {
                 Caller::must_not_block();
             }
-            reading.as_mut().poll(context)
+            wakes::together(|| reading.as_mut().poll(context))
         })
     })
     .await

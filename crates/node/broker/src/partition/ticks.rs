@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, ops::RangeInclusive, sync::Weak, time::Duration
 
 use tokio::{sync::mpsc, task::JoinHandle};
 use walrus_replication::UptimeMs;
-use walrus_types::limits;
+use walrus_types::{limits, wakes};
 
 use super::Partition;
 use crate::{clock::Clock, retries};
@@ -52,11 +52,13 @@ impl ScheduledTicks {
         let mut timers = Timers::default();
         loop {
             let now = clock.uptime();
-            while let Some(tick) = timers.take_due(now) {
-                if let Some(partition) = tick.partition.upgrade() {
-                    partition.tick(tick.kind, now);
+            wakes::together(|| {
+                while let Some(tick) = timers.take_due(now) {
+                    if let Some(partition) = tick.partition.upgrade() {
+                        partition.tick(tick.kind, now);
+                    }
                 }
-            }
+            });
             tokio::select! {
                 ordered = self.0.recv() => match ordered {
                     Some(tick) => timers.add(tick),

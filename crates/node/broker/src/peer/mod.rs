@@ -20,6 +20,7 @@
 
 pub(crate) mod append;
 mod error;
+mod filled;
 pub(crate) mod frame;
 pub(crate) mod hello;
 pub(crate) mod joined;

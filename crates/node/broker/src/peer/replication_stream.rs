@@ -41,7 +41,7 @@ use walrus_admin_api::rack::Cause;
 use walrus_host::net::CloseWatch;
 use walrus_raft::Lane;
 use walrus_replication::{ReplicaId, Writer};
-use walrus_types::{NodeId, StorageId, TopicPartition};
+use walrus_types::{NodeId, StorageId, TopicPartition, wakes};
 
 use self::queue::{Queue, Traffic};
 pub use self::spread::connections_per_peer;
@@ -420,7 +420,7 @@ async fn read(
             return Lost::Read(format!("unexpected {kind:?} frame with subject {subject}"));
         }
         match decode_answers(&frame.body) {
-            Ok(answers) => events.answered(from, answers),
+            Ok(answers) => wakes::together(|| events.answered(from, answers)),
             Err(why) => return Lost::Read(why.to_string()),
         }
     }

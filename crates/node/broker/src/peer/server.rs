@@ -5,7 +5,6 @@ use std::{
     net::{IpAddr, SocketAddr},
     pin::pin,
     sync::Arc,
-    task::{Wake, Waker},
     time::Duration,
 };
 
@@ -14,17 +13,17 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::{
     io::AsyncWriteExt as _,
-    sync::{Notify, Semaphore, mpsc},
+    sync::{Semaphore, mpsc},
     task::JoinSet,
 };
 use tracing::{debug, warn};
 use walrus_host::net::TcpListener;
 use walrus_raft::Lane;
-use walrus_storage::wal::wake_after_group;
 use walrus_tls::{Stream, WriteHalf};
 
 use super::{
     append::AnswerMessage,
+    filled::Filled,
     frame::{
         self, INCOMING_BYTES_MAX, Incoming, Kind, Outgoing, PeerReader, QUEUE_MAX, Subject,
         TOGETHER_MAX,
@@ -88,13 +87,7 @@ pub struct ReplySender(Arc<Gathered>);
 #[derive(Debug, Default)]
 struct Gathered {
     answers: Mutex<Answers>,
-    filled: Notify,
-}
-
-impl Wake for Gathered {
-    fn wake(self: Arc<Self>) {
-        self.filled.notify_one();
-    }
+    filled: Arc<Filled>,
 }
 
 #[derive(Debug)]
@@ -127,20 +120,19 @@ impl ReplySender {
             Answers::Ended => false,
         };
         if wakes {
-            // The batches of a request share a flush, and so their answers share a frame.
-            wake_after_group(Waker::from(Arc::clone(&self.0)));
+            self.0.filled.notify();
         }
     }
 
     /// Closes the connection after invalid data.
     pub fn end(&self) {
         *self.0.answers.lock() = Answers::Ended;
-        self.0.filled.notify_one();
+        self.0.filled.notify();
     }
 
     /// Waits for answers or the end. Cancel safe, for a single caller.
     pub(super) async fn filled(&self) {
-        self.0.filled.notified().await;
+        self.0.filled.wait().await;
     }
 
     /// Takes the queued answers, in the format of

@@ -2,17 +2,20 @@
 
 use std::{
     io,
-    sync::atomic::{AtomicUsize, Ordering::Relaxed},
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering::Relaxed},
+    },
 };
 
 use parking_lot::Mutex;
-use tokio::sync::Notify;
 use walrus_metadata::{Feature, FeatureLevel};
 use walrus_replication::{ReplicaId, Writer};
 use walrus_tls::WriteHalf;
 
 use crate::peer::{
     append::AppendMessage,
+    filled::Filled,
     frame::{self, APPEND_FRAME_BYTES_MAX, Outgoing, PREFIX_BYTES},
     joined::{self, entry_bytes},
 };
@@ -34,7 +37,7 @@ pub(super) struct Queue {
     /// Queued or being written. Increased under the lock, decreased without it.
     bytes: AtomicUsize,
     messages: AtomicUsize,
-    filled: Notify,
+    filled: Arc<Filled>,
 }
 
 #[derive(Debug, Default)]
@@ -92,7 +95,7 @@ impl Queue {
         waiting.messages.push(message);
         drop(waiting);
         if wakes {
-            self.filled.notify_one();
+            self.filled.notify();
         }
         true
     }
@@ -112,8 +115,8 @@ impl Queue {
                 std::mem::swap(&mut self.waiting.lock().messages, &mut taken);
             }
             if taken.is_empty() {
-                // A push in between has left a permit, so this returns at once.
-                self.filled.notified().await;
+                // A push in between is not lost: it ends this wait.
+                self.filled.wait().await;
                 continue;
             }
             let (messages, traffic) = encode_some(&taken, level, &mut pieces);
