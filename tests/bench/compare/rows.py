@@ -22,14 +22,19 @@ def java(name: str) -> list[Row]:
     ]
 
 
-def ordinary(name: str) -> list[Row]:
+def saturating(name: str) -> list[Row]:
     return [
         *java(name),
         Row("100 producers, keys, lz4, 100 partitions: CPU, µs per record", f"{name}/keyed-100", CPU),
-        Row("One record in flight, p50, ms", f"{name}/one-in-flight", *P50),
-        Row("… p99, ms", f"{name}/one-in-flight", *P99),
         Row("5,000 requests/s offered: requests/s", f"{name}/requests-5000", RATE),
         Row("… CPU, µs per request", f"{name}/requests-5000", CPU),
+    ]
+
+
+def sustained(name: str) -> list[Row]:
+    return [
+        Row("One record in flight, p50, ms", f"{name}/one-in-flight", *P50),
+        Row("… p99, ms", f"{name}/one-in-flight", *P99),
         Row("Producer to consumer at 1,000 records/s, p50, ms", f"{name}/groups-1", *P50),
         Row("… p99, ms", f"{name}/groups-1", *P99),
         Row("… with 10 groups, p50, ms", f"{name}/groups-10", *P50),
@@ -39,10 +44,12 @@ def ordinary(name: str) -> list[Row]:
 
 
 TABLES = {
-    "ordinary": Table((WALRUS, KAFKA, FLOOR), ordinary("ordinary")),
-    "ordinary-3": Table((WALRUS, KAFKA, FLOOR), ordinary("ordinary-3")),
+    "ordinary": Table((WALRUS, KAFKA, FLOOR), [*saturating("ordinary"), *sustained("ordinary")]),
+    # Three nodes of Kafka starve on two cores, so it has a column only at rates that it sustains.
+    "ordinary-3": Table((WALRUS, FLOOR), saturating("ordinary-3")),
+    "ordinary-3-sustained": Table((WALRUS, KAFKA, FLOOR), sustained("ordinary-3")),
     "ordinary-tls": Table((WALRUS_TLS, KAFKA_TLS), java("ordinary-tls")),
-    "ordinary-3-tls": Table((WALRUS_TLS, KAFKA_TLS), java("ordinary-3-tls")),
+    "ordinary-3-tls": Table((WALRUS_TLS,), java("ordinary-3-tls")),
     "disks": Table((WALRUS,), [
         Row("Four disks of 50 MB/s, times one", "disks/four-disks", "times_one", 2),
         Row("p99 beside the scrubber, times its quiet value", "disks/scrubber", "p99_times_quiet", 2),
@@ -98,9 +105,8 @@ TABLES = {
 SUMMARY = Table((WALRUS, KAFKA), [
     Row("Java's producer with its defaults, 1 KiB records/s", "ordinary/java-defaults", RATE),
     Row("… broker CPU, µs per record", "ordinary/java-defaults", CPU, 1),
-    Row("The same on three nodes, records/s", "ordinary-3/java-defaults", RATE),
     Row("One record in flight, median, ms", "ordinary/one-in-flight", *P50),
-    Row("Producer to consumer on three nodes, p99, ms", "ordinary-3/groups-1", *P99),
+    Row("Three nodes at 1,000 records/s: producer to consumer, p99, ms", "ordinary-3/groups-1", *P99),
 ])
 
 #: The lines whose results are recorded, each with the brokers that the page shows.
