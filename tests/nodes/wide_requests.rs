@@ -106,6 +106,17 @@ fn the_messages_between_nodes_follow_requests_and_not_batches() -> Result<()> {
 
 #[test]
 fn a_fetch_from_the_disk_fills_its_limit_with_the_partitions_in_their_order() -> Result<()> {
+    let batch_bytes = i32::try_from(batch_for(0)?.len())?;
+    check_cold_fetch(2 * batch_bytes)
+}
+
+#[test]
+fn a_fetch_from_the_disk_fills_its_limit_also_with_batches_beyond_the_limit_of_a_partition()
+-> Result<()> {
+    check_cold_fetch(10)
+}
+
+fn check_cold_fetch(partition_bytes_max: i32) -> Result<()> {
     const PARTITIONS: i32 = 40;
     const FITTING: usize = 27;
     let folder = folder()?;
@@ -118,7 +129,7 @@ fn a_fetch_from_the_disk_fills_its_limit_with_the_partitions_in_their_order() ->
     let mut topic = FetchTopic::default().with_topic(name());
     for index in 0..PARTITIONS {
         let partition = FetchPartition::default().with_partition(index);
-        topic.partitions.push(partition.with_partition_max_bytes(2 * batch_bytes));
+        topic.partitions.push(partition.with_partition_max_bytes(partition_bytes_max));
     }
     let request = FetchRequest::default()
         .with_replica_id(BrokerId(-1))

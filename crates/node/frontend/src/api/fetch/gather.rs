@@ -103,6 +103,8 @@ struct Records {
     held_up: Option<&'static str>,
     /// The partition has more records than these.
     has_more: bool,
+    /// Its next batch was read, and is larger than the room in the response.
+    did_not_fit: bool,
     log_start: Offset,
 }
 
@@ -435,7 +437,7 @@ impl Gathering {
         };
         // As in Kafka, a batch over the limit is returned only if it is the first of the response.
         if !first && chunk.total > left {
-            return Ok((records, None));
+            return Ok((Records { did_not_fit: true, ..records }, None));
         }
         // A compacted segment may have markers, but it has no aborted records.
         let is_compacted = place.segment.id().revision > 0;

@@ -24,15 +24,22 @@ impl Gathering {
             has_dropped_records: false,
         };
         let mut has_waited = false;
+        let mut has_large_batches = false;
+        let mut is_full = false;
         while let rest @ [next, ..] = &wanted[pass.found.len()..] {
-            let left = self.bytes_max.saturating_sub(pass.total);
-            // The first partition with records may exceed the limits, so it is read alone.
+            let left = if is_full { 0 } else { self.bytes_max.saturating_sub(pass.total) };
+            // The first partition with records may exceed the limits, so it is read alone. So are
+            // large batches, because nobody knows in advance how much of the response they need.
             let first = pass.total == 0;
+            let may_join = has_waited && !first && !has_large_batches;
             let limits = rest.iter().map(|(_, wanted)| wanted.bytes_max);
-            let count = if has_waited && !first { fitting_together(limits, left) } else { 1 };
+            let count = if may_join { fitting_together(limits, left) } else { 1 };
             if count == 1 {
                 let read;
                 (read, has_waited) = noting_wait(self.read_partition(next, left, first)).await;
+                has_large_batches |= read.0.has_large_batch();
+                // Otherwise each further partition might read a batch only to drop it.
+                is_full |= read.0.did_not_fit() && left <= self.bytes_max / 2;
                 pass.add(read);
                 continue;
             }
@@ -41,10 +48,23 @@ impl Gathering {
             let reads;
             (reads, has_waited) = noting_wait(join_all(together)).await;
             for read in reads {
+                has_large_batches |= read.0.has_large_batch();
                 pass.add(read);
             }
         }
         pass
+    }
+}
+
+impl PartitionRead {
+    fn did_not_fit(&self) -> bool {
+        self.outcome.as_ref().is_ok_and(|records| records.did_not_fit)
+    }
+
+    /// Whether it has met a batch beyond its own limit, or beyond the room in the response.
+    fn has_large_batch(&self) -> bool {
+        let total = self.outcome.as_ref().map_or(0, |records| records.total);
+        total > self.wanted.bytes_max || self.did_not_fit()
     }
 }
 
