@@ -8,10 +8,11 @@
 
 use std::sync::Arc;
 
+use tokio::sync::Semaphore;
 use tracing::{debug, error, warn};
 use walrus_admin_api::event::Severity;
 use walrus_controller::placement::Occasion;
-use walrus_host::spawn_blocking;
+use walrus_host::{PerProcess, spawn_blocking};
 use walrus_metadata::{Coverage, Reason, Roll, SealedAt};
 use walrus_replication::{PartitionLeader, ProducerTable};
 use walrus_storage::{
@@ -33,6 +34,19 @@ use crate::{
     node_events, nodes,
     replica::table::feed,
 };
+
+/// The recovery of a segment has one batch in memory at a time, and a request starts many recoveries.
+/// Together, their largest possible batches have this size.
+const RECOVERING_MIB_MAX: u16 = 32;
+
+static RECOVERING: PerProcess<Semaphore> =
+    PerProcess::new(|| Semaphore::new(RECOVERING_MIB_MAX.into()));
+
+/// The part of [`RECOVERING`] for a topic with this `max.message.bytes`.
+fn recovering_mib(batch_bytes_max: i64) -> u32 {
+    let mib = u32::try_from(batch_bytes_max >> 20).unwrap_or(u32::MAX);
+    mib.clamp(1, RECOVERING_MIB_MAX.into())
+}
 
 /// The recovered state of a segment from an earlier broker epoch.
 struct Recovered {
@@ -79,7 +93,7 @@ pub async fn load(
         }
         (open.clone(), table, segment)
     } else {
-        restarted(broker, id, &chain).await?
+        restarted(broker, topic, id, &chain).await?
     };
     // The roll after a restart may have changed the writer, or cut the log.
     let metadata = broker.raft.state();
@@ -122,6 +136,7 @@ async fn producers_before(
 /// Continues after a restart, when this broker has the only replica of the open segment.
 async fn restarted(
     broker: &Arc<Broker>,
+    topic: &TopicView,
     id: TopicPartition,
     chain: &Arc<walrus_metadata::Chain>,
 ) -> Result<(walrus_metadata::Open, ProducerTable, Arc<Segment>), Unavailable> {
@@ -143,7 +158,13 @@ async fn restarted(
     })?;
     let old = chain.open().key.of(id);
     let store = broker.store.clone();
-    let recovered = spawn_blocking(move || recover(&store, old, producers))
+    let batch_mib = recovering_mib(topic.config.batch_bytes_max.into());
+    let memory = RECOVERING.acquire_many(batch_mib).await.expect("nobody closes the semaphore");
+    let recovering = move || {
+        let _held = memory;
+        recover(&store, old, producers)
+    };
+    let recovered = spawn_blocking(recovering)
         .await
         .map_err(|stopped| Unavailable::Loading(stopped.to_string().into()))?
         .map_err(|why| {
