@@ -427,8 +427,10 @@ impl Partition {
                 followers.committed(commit);
                 self.schedule_tick(followers);
             }
-            core.committed.reached(commit);
+            // The watchers come first. A fetch session reads only the partitions that have told it,
+            // and a Fetch that follows an acknowledgement must find those records.
             core.watchers.wake();
+            core.committed.reached(commit);
         }
         if let Some(proposal) = advance.propose {
             core.lease.proposed(self.context.clock.uptime());
