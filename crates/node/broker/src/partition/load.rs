@@ -158,7 +158,7 @@ async fn restarted(
     })?;
     let old = chain.open().key.of(id);
     let store = broker.store.clone();
-    let batch_mib = recovering_mib(topic.config.batch_bytes_max.into());
+    let batch_mib = recovering_mib(topic.config.batch_bytes_max);
     let memory = RECOVERING.acquire_many(batch_mib).await.expect("nobody closes the semaphore");
     let recovering = move || {
         let _held = memory;
