@@ -1,10 +1,13 @@
 //! Links as operators see and change them: their status, and requests with their plans. The crate
 //! `walrus-links` runs them.
 
+mod demotion;
 pub(crate) mod groups;
 mod mismatches;
 mod partition;
 mod plans;
+mod promotion;
 mod release;
 pub mod requests;
+mod rewind;
 pub mod status;

@@ -1,32 +1,27 @@
 //! The requests of operators: each is checked, described in a plan, and becomes one command.
 
-use std::{collections::BTreeMap, ops::Range, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 use walrus_admin_api::{
-    ApiError, Code, LastResort,
+    ApiError, Code,
     finding::count,
-    in_shell,
     link::{LinkAction, LinkPlan, LinkRequest, LinkStatus},
     topic::listed,
 };
 use walrus_frontend::{api::manage, plan_lines::differences};
 use walrus_host::random;
 use walrus_kafka_client::{At, Client, Limits};
-use walrus_link::{
-    bounds,
-    settings::{self, Settings},
-};
+use walrus_link::settings::{self, Settings};
 use walrus_links::{
     schemas,
-    source::{Contact, Halt, Source},
+    source::{Halt, Source},
     survey::{Survey, survey},
-    topics::{self, Scope},
 };
 use walrus_metadata::{
-    Chain, Command, Feature, LinkChange, Metadata, PartitionStep, Topic, TopicStep,
-    link::{REGISTRY, Stage, WRITER_CONFIG},
+    Chain, Command, Feature, LinkChange, Metadata, Topic, TopicStep,
+    link::{REGISTRY, Stage},
 };
-use walrus_types::{Offset, PartitionIndex, TopicPartition, limits::CHANGES_PER_COMMAND_MAX};
+use walrus_types::{Offset, limits::CHANGES_PER_COMMAND_MAX};
 
 use super::{groups, mismatches, plans, release, status};
 use crate::{
@@ -41,11 +36,11 @@ type Values = BTreeMap<String, String>;
 const SELECTING_SETTINGS: [&str; 3] = ["source", "source-config", "topics"];
 
 /// Checks one request, and writes its plan meanwhile.
-struct Planner<'a> {
-    operator: &'a Operator,
-    metadata: &'a Metadata,
-    request: &'a LinkRequest,
-    plan: LinkPlan,
+pub(super) struct Planner<'a> {
+    pub operator: &'a Operator,
+    pub metadata: &'a Metadata,
+    pub request: &'a LinkRequest,
+    pub plan: LinkPlan,
 }
 
 /// Checks the settings of a link, and returns them as they are stored.
@@ -179,7 +174,7 @@ impl<'a> Planner<'a> {
     }
 
     /// A step for all topics of the request. The plan says `what` it means for each.
-    fn step(&mut self, step: TopicStep, what: &str) -> LinkChange {
+    pub(super) fn step(&mut self, step: TopicStep, what: &str) -> LinkChange {
         let topics = &self.request.topics;
         for topic in topics {
             if !is_as_asked(self.metadata, self.request, topic) {
@@ -190,13 +185,13 @@ impl<'a> Planner<'a> {
     }
 
     /// Says what the groups find when clients write the topics of the request here.
-    fn describe_groups(&mut self, status: &LinkStatus) {
+    pub(super) fn describe_groups(&mut self, status: &LinkStatus) {
         let topics = &self.request.topics;
         groups::describe_differences(status, topics, &mut self.plan);
         groups::describe_dead_letters(self.metadata, status, topics, &mut self.plan);
     }
 
-    fn add_effect(&mut self, sentence: impl Into<String>) {
+    pub(super) fn add_effect(&mut self, sentence: impl Into<String>) {
         self.plan.effects.push(sentence.into());
     }
 
@@ -209,7 +204,7 @@ impl<'a> Planner<'a> {
     }
 
     /// The topics that the request names.
-    fn topics(&self) -> Result<Vec<&'a Topic>, ApiError> {
+    pub(super) fn topics(&self) -> Result<Vec<&'a Topic>, ApiError> {
         let mut topics: Vec<&Topic> = Vec::new();
         for name in &self.request.topics {
             let Some(topic) = self.metadata.topic_named(name) else {
@@ -221,7 +216,7 @@ impl<'a> Planner<'a> {
     }
 
     /// The status of the link, with only the topics that the request names.
-    async fn status(&self) -> Result<LinkStatus, ApiError> {
+    pub(super) async fn status(&self) -> Result<LinkStatus, ApiError> {
         let links = status::list(self.operator).await?.items;
         let found = links.into_iter().find(|status| status.link == self.request.link);
         let mut status = found.ok_or_else(|| refusal("the link was deleted meanwhile"))?;
@@ -297,89 +292,6 @@ impl<'a> Planner<'a> {
         LinkChange::Delete
     }
 
-    async fn promote(&mut self, source: &Source, quiet_ms: u64) -> Result<(), ApiError> {
-        let topics = self.topics()?;
-        if !self.request.dry_run {
-            self.copy_last_changes(source, &topics).await;
-        }
-        let mut status = self.status().await?;
-        for topic in &status.topics {
-            let planned =
-                plans::promote(&status, topic, &self.request.topics, quiet_ms, &mut self.plan);
-            if let Err(why) = planned {
-                let fail_over = LastResort::link_failover("to take a mirror as it is", "TOPIC");
-                return Err(refusal(why).hint("walrusctl link status").with_last_resort(fail_over));
-            }
-        }
-        if let Err(why) = self.describe_strays(source).await {
-            self.plan.waits_for.push(format!("the list of the topics of the source: {why}"));
-        }
-        let begins = !self.request.dry_run && self.plan.waits_for.is_empty();
-        if begins {
-            groups::copy_offsets(self.operator, &source.name, &mut self.plan).await;
-            status = self.status().await?;
-        }
-        self.describe_groups(&status);
-        if begins {
-            let names = &self.request.topics;
-            groups::copy_configs(self.operator, source, &status, names, &mut self.plan).await;
-        }
-        Ok(())
-    }
-
-    /// Names the topics of the source that a pattern may seem to promote, but that are no mirrors,
-    /// and those for which it still accepts records.
-    async fn describe_strays(&mut self, source: &Source) -> Result<(), Halt> {
-        let contact = source.contact(&self.operator.broker).await?;
-        let Survey { mirrored, mut mismatched, mut writable } =
-            survey(&self.operator.broker, source, &contact).await?;
-        mismatched.retain(|found| !found.mismatch.is_part_of_switch());
-        self.plan.effects.extend(mismatches::effects(&source.name, &mismatched));
-
-        writable.retain(|name| self.request.topics.contains(name));
-        if !writable.is_empty() {
-            self.add_effect(format!(
-                "the source still accepts records for {}, and after the promotion they do not come \
-                 here; stop its producers for good, or with a link back run there first: walrusctl \
-                 link demote TOPIC",
-                listed(writable.into_iter(), "")
-            ));
-        }
-
-        let names = mirrored.iter().map(|theirs| theirs.name.clone());
-        let new = listed(names.filter(|name| self.metadata.topic_named(name).is_none()), "");
-        if !new.is_empty() {
-            self.add_effect(format!(
-                "not promoted, because the link has not created them here yet: {new}"
-            ));
-        }
-        Ok(())
-    }
-
-    /// Copies the configs, partitions and schemas that the source has got since the last round,
-    /// because no round copies them after the promotion. The promotion waits for whatever fails.
-    async fn copy_last_changes(&mut self, source: &Source, topics: &[&Topic]) {
-        for ours in topics {
-            if ours.mirrored_by() != Some(&source.name) {
-                continue;
-            }
-            if let Err(why) = self.copy_topic(source, ours).await {
-                self.plan.waits_for.push(format!("the configs of {}: {why}", ours.name));
-            }
-        }
-        if let Err(why) = schemas::copy(&self.operator.links, source).await {
-            self.plan.waits_for.push(why.to_string());
-        }
-    }
-
-    async fn copy_topic(&self, source: &Source, ours: &Topic) -> Result<(), Halt> {
-        let contact = source.contact(&self.operator.broker).await?;
-        let theirs = contact.topic(ours)?;
-        topics::copy_one(&self.operator.links, source, &contact, theirs, Scope::WithConfigs)
-            .await?;
-        Ok(())
-    }
-
     /// Checks that each partition can go back to the source with the same offsets.
     async fn reverse(&mut self, source: &Source) -> Result<(), ApiError> {
         let contact = source.contact(&self.operator.broker).await?;
@@ -410,151 +322,6 @@ impl<'a> Planner<'a> {
         );
         Ok(())
     }
-
-    /// Checks that the source gets the records of each topic: a Walrus can mirror them, and a Kafka
-    /// needs the way back. Returns whether compaction at the source removes markers at once.
-    async fn demote(&mut self, source: &Source) -> Result<bool, ApiError> {
-        let contact = source.contact(&self.operator.broker).await?;
-        let mut is_of_walrus = false;
-        for ours in self.topics()? {
-            let name = &ours.name;
-            let theirs = contact.topic(ours).map_err(|why| not_at_source(name, &why))?;
-            is_of_walrus = topics::configs(&contact, &theirs.name).await?.is_of_walrus;
-            let is_reversed = ours.linked().is_some_and(|linked| linked.is_reversed);
-            if !is_of_walrus && !is_reversed && !ours.has_mirror() {
-                return Err(refusal(format!("the source does not get the records of {name}"))
-                    .hint(format!("walrusctl link reverse {name}")));
-            }
-            let partitions = ours.partitions().len();
-            // Such a mirror could neither follow its source nor be rewound.
-            if theirs.partitions.len() < partitions {
-                let what = format!(
-                    "{name} has {partitions} partitions here, and only {} at the source",
-                    theirs.partitions.len()
-                );
-                let hint = format!(
-                    "at the source: walrusctl topic add-partitions {name} --to {partitions}"
-                );
-                return Err(refusal(what).hint(hint));
-            }
-        }
-        self.describe_mirrors_at_source(&contact).await?;
-        self.add_effect(
-            "open transactions end first; the configs and log start offsets of the source apply \
-             afterwards",
-        );
-        Ok(is_of_walrus && !contact.keeps_markers().await?)
-    }
-
-    /// Names the topics of a demotion that the source does not write either.
-    async fn describe_mirrors_at_source(&mut self, contact: &Contact) -> Result<(), Halt> {
-        let names: Vec<&str> = self.request.topics.iter().map(String::as_str).collect();
-        let mut writers = contact.client.config_of_topics(WRITER_CONFIG, &names).await?;
-        let cluster = self.operator.broker.identity.cluster.to_string();
-        writers.retain(|_, writer| *writer == cluster);
-        if !writers.is_empty() {
-            self.add_effect(format!(
-                "the source mirrors {} from here, so no site accepts such records until you run \
-                 walrusctl link promote there",
-                listed(writers.into_keys(), "")
-            ));
-        }
-        Ok(())
-    }
-
-    /// Plans to remove the `diverged` offsets, which reach to the end of the mirror.
-    async fn rewind(
-        &mut self,
-        source: &Source,
-        index: i32,
-        diverged: Range<Offset>,
-    ) -> Result<LinkChange, ApiError> {
-        let [ours] = self.topics()?[..] else { return Err(refusal("name one topic")) };
-        let name = &ours.name;
-        let id = TopicPartition { topic: ours.id, partition: PartitionIndex(index) };
-        let is_unchanged = self.reported_end(index).await? == Some(diverged.end);
-        let chain = match ours.partition(id.partition) {
-            Some(chain) if is_unchanged => chain,
-            _ => {
-                let why = "the mirror has grown since it was compared";
-                return Err(ApiError::new(Code::Changed, why).hint("walrusctl link pause"));
-            }
-        };
-        // Compaction may have removed older records for the diverged ones, so all are copied again.
-        let broker = &self.operator.broker;
-        let is_compacted =
-            broker.topic_by_id(ours.id).is_some_and(|topic| topic.config.cleanup.compact);
-        let from =
-            if is_compacted { chain.log_start().min(diverged.start) } else { diverged.start };
-        let end = chain.rewound_end(from);
-
-        let contact = source.contact(broker).await?;
-        let theirs = contact.topic(ours)?;
-        check_source_is_complete(self.operator, &contact, name, index, diverged.end).await?;
-        let source_start =
-            contact.client.offset(&theirs.name, index, At::Beginning).await.map_err(Halt::from)?;
-        if source.settings.keeps && source_start > end {
-            return Err(refusal(format!(
-                "{name}/{index} would be copied again from offset {end}, and the source begins at \
-                 {source_start}"
-            )));
-        }
-        self.plan.changes.push(format!(
-            "{name}/{index}: remove the records from offset {} on, and copy again from {end}",
-            diverged.start
-        ));
-        let step = PartitionStep::Rewind { diverged: diverged.start, from, at: broker.clock.now() };
-        Ok(LinkChange::Partition(id, chain.open().key.epoch, step))
-    }
-
-    /// The end that the leader reports for a partition of the request's only topic.
-    async fn reported_end(&self, index: i32) -> Result<Option<Offset>, ApiError> {
-        let status = self.status().await?;
-        let mut partitions = status.topics.iter().flat_map(|topic| &topic.partitions);
-        let reported = partitions.find(|partition| partition.partition == index);
-        Ok(reported.and_then(|partition| partition.end))
-    }
-}
-
-/// Rejects the demotion of a topic that the source cannot take over.
-fn not_at_source(name: &str, why: &Halt) -> ApiError {
-    let topic = in_shell(name);
-    let error = refusal(format!("{name}: {why}; no topic was demoted"));
-    if matches!(why, Halt::Recreated) {
-        let step = format!(
-            "if that is an old mirror, run there: walrusctl topic delete {topic}, and then \
-             walrusctl link retry {topic}"
-        );
-        let loses = format!("all records of {name} at the source");
-        return error.hint("name only the other topics").last_resort(step, loses);
-    }
-    error.hint(format!(
-        "repeat the command when walrusctl link status at the source shows {name}, which takes \
-         seconds for a new topic; or name only the other topics"
-    ))
-}
-
-/// Rejects the rewind of a mirror that ends at `end`, if its source is still copying it.
-async fn check_source_is_complete(
-    operator: &Operator,
-    contact: &Contact,
-    name: &str,
-    index: i32,
-    end: Offset,
-) -> Result<(), ApiError> {
-    let writer = contact.writer_of(&operator.broker, name).await?;
-    let source_end = contact.client.offset(name, index, At::End).await.map_err(Halt::from)?;
-    if !bounds::is_catching_up(writer, source_end, end) {
-        return Ok(());
-    }
-    let what = format!(
-        "the source still copies {name}/{index} from here and has reached offset {source_end} of \
-         {end}, so a rewind would remove the only complete copy"
-    );
-    Err(refusal(what).hint(format!(
-        "a planned switch needs no rewind; run at the source: walrusctl link promote {}",
-        in_shell(name)
-    )))
 }
 
 /// Why the records after the cut of a partition cannot get the same offsets at the source.
