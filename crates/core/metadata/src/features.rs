@@ -206,6 +206,9 @@ pub enum Feature {
     OperatorLane,
     /// One message to a follower has the appends of many partitions.
     JoinedAppends,
+    /// Links have a role and can copy access, a demotion records what the mirror keeps, and a linked
+    /// cluster has its own range of schema ids.
+    SecondSite,
 }
 
 impl Feature {
@@ -263,7 +266,8 @@ impl Feature {
             | Self::DamageRolls
             | Self::ClockChecksum
             | Self::OperatorLane
-            | Self::JoinedAppends => FeatureLevel(5),
+            | Self::JoinedAppends
+            | Self::SecondSite => FeatureLevel(5),
         }
     }
 }

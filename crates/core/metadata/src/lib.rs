@@ -61,7 +61,7 @@ pub use encoding::DecodeError;
 pub use epochs::ClientEpoch;
 pub use features::{Feature, FeatureLevel, Features};
 pub use gap::{Gap, GiveUp, LostSegment};
-pub use link_change::{LinkChange, NewMirror, PartitionStep, TopicStep};
+pub use link_change::{Demotions, LinkChange, NewMirror, PartitionStep, TopicStep};
 pub use listeners::{LISTENERS_CONFIG, listeners_config};
 pub use manifest::{FOLDED, Refold};
 pub use metadata::Metadata;

@@ -11,7 +11,7 @@ use std::{
 };
 
 use serde::{Deserialize, Serialize};
-use walrus_types::{Epoch, Offset, ProducerId, TimestampMs};
+use walrus_types::{Epoch, Offset, PartitionIndex, ProducerId, TimestampMs};
 
 /// How far the epochs of a mirror begin above those of its source. Clients that move over from the
 /// source ignore an epoch below one that they know.
@@ -23,6 +23,10 @@ pub const PRODUCER_ID_MIN: ProducerId = ProducerId(1 << 40);
 pub const KEEP: &str = "keep";
 /// The setting with the URL of the schema registry of the source.
 pub const REGISTRY: &str = "registry";
+/// The setting with the subjects that are copied from that registry.
+pub const SUBJECTS: &str = "subjects";
+/// The setting that says which of ACLs, quotas and users follow the source.
+pub const ACCESS: &str = "access";
 /// The topic config by which the links of other clusters learn who writes a topic here. Its value
 /// is [`CLIENTS`], or for a mirror the cluster id of its source.
 pub const WRITER_CONFIG: &str = "walrus.writer";
@@ -52,6 +56,23 @@ pub struct Link {
     pub cluster: Option<String>,
     /// The names of the topics that were deleted here. The link does not copy them again.
     pub deleted: BTreeSet<String>,
+    /// `None` until the link has seen enough of its source, and before feature level 5. The format
+    /// of level 3 has no place for it, so snapshots have it at their end.
+    #[serde(skip)]
+    pub role: Option<SiteRole>,
+}
+
+/// Which of two linked clusters changes what belongs to no single topic: schemas, ACLs, quotas and
+/// users. The role moves with the last topic of a switch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum SiteRole {
+    /// The link copies them from the source.
+    Standby,
+    /// This cluster was demoted, and the source is not promoted yet. The source may still lack the
+    /// last changes, so the link copies nothing from it.
+    HandingOver,
+    /// They are changed here.
+    Active,
 }
 
 /// Who is to write a topic. Each partition follows with a switch of its own, so for a while it can
@@ -87,6 +108,22 @@ pub struct LinkedTopic {
     pub since: TimestampMs,
     /// When the topic was last compared with the source, and whether they were equal.
     pub verified: Option<(TimestampMs, bool)>,
+    /// Snapshots have it at their end, like [`Link::role`].
+    #[serde(skip)]
+    pub demotion: Demotion,
+}
+
+/// What a topic has kept at its last demotion, so that the change of role deletes nothing.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Demotion {
+    /// Whether the topic deletes records by its own retention and cleanup policy, and not when the
+    /// source does.
+    pub keeps_retention: bool,
+    /// Whether the configs here are the newest, because the source has not been promoted since.
+    pub owns_configs: bool,
+    /// The log start offsets that the source had, where they were ahead of ours. The mirror follows
+    /// only deletions that go beyond them.
+    pub source_starts: BTreeMap<PartitionIndex, Offset>,
 }
 
 /// The state of a partition that is or was a mirror. It outlives the link, because consumers with
@@ -146,6 +183,17 @@ impl Links {
     pub(crate) fn with_registry(&self) -> impl Iterator<Item = &str> {
         let links = self.by_name.iter().filter(|(_, link)| link.settings.contains_key(REGISTRY));
         links.map(|(name, _)| name.as_str())
+    }
+}
+
+impl SiteRole {
+    /// Its name in the tools.
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Standby => "standby",
+            Self::HandingOver => "handing_over",
+            Self::Active => "active",
+        }
     }
 }
 

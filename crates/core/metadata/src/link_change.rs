@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use walrus_types::{Epoch, Offset, TimestampMs, TopicId, TopicPartition};
 
 use crate::{
-    NewTopic,
-    link::{Stage, Stop},
+    Feature, NewTopic,
+    link::{ACCESS, Demotion, SUBJECTS, SiteRole, Stage, Stop},
 };
 
 /// A change of a link. It happens completely or not at all. Add new variants at the end.
@@ -31,6 +31,22 @@ pub enum LinkChange {
     Topics(Vec<String>, TopicStep),
     /// Takes a step for a partition, if its open segment still has this epoch.
     Partition(TopicPartition, Epoch, PartitionStep),
+    /// [`TopicStep::Demote`], together with what must be in place before the first copy.
+    Demote(Demotions),
+    /// Gives the link a role, if it still has the role `from`.
+    Role { from: Option<SiteRole>, to: SiteRole },
+}
+
+/// Topics that become mirrors.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Demotions {
+    /// By name.
+    pub topics: Vec<(String, Demotion)>,
+    pub at: TimestampMs,
+    /// See [`LinkedTopic::source_drops_markers`](crate::link::LinkedTopic::source_drops_markers).
+    pub source_drops_markers: bool,
+    /// The new role of the link, if that changes.
+    pub role: Option<SiteRole>,
 }
 
 /// A topic of the source, or its new partitions.
@@ -63,6 +79,8 @@ pub enum TopicStep {
     Verified { at: TimestampMs, is_equal: bool },
     /// The source keeps markers, and the mirror has all that it wrote before it began to.
     TrustMarkers,
+    /// The source has been promoted, so the configs of the topic are changed there from now on.
+    HandOverConfigs,
 }
 
 /// A change of one partition of a link. Add new variants at the end.
@@ -87,11 +105,25 @@ pub enum PartitionStep {
 
 impl LinkChange {
     /// The feature that a cluster needs for this change.
-    pub(crate) const fn needs(&self) -> crate::Feature {
-        if matches!(self, Self::Topics(_, TopicStep::TrustMarkers)) {
-            crate::Feature::KeptMarkers
-        } else {
-            crate::Feature::Links
+    pub(crate) fn needs(&self) -> Feature {
+        match self {
+            Self::Topics(_, TopicStep::TrustMarkers) => Feature::KeptMarkers,
+            Self::Topics(_, TopicStep::HandOverConfigs) | Self::Demote(_) | Self::Role { .. } => {
+                Feature::SecondSite
+            }
+            // An older controller would accept these settings, and ignore them.
+            Self::Set { settings, .. }
+                if settings.contains_key(ACCESS) || settings.contains_key(SUBJECTS) =>
+            {
+                Feature::SecondSite
+            }
+            Self::Set { .. }
+            | Self::Delete
+            | Self::Pin(_)
+            | Self::Mirror(_)
+            | Self::Configs(..)
+            | Self::Topics(..)
+            | Self::Partition(..) => Feature::Links,
         }
     }
 

@@ -12,10 +12,10 @@ use walrus_types::{
 use crate::{
     bucket::{Bucket, Staged},
     deletions::Deletions,
-    features::{FeatureLevel, Features},
+    features::{Feature, FeatureLevel, Features},
     journal::Journal,
     limits::REPLICAS_MAX,
-    link::{Link, LinkedTopic, Links},
+    link::{KEEP, Link, LinkedTopic, Links, SiteRole},
     map::Map,
     node::{Leader, Node, NodeState, ReplicaId},
     operation::Operation,
@@ -235,14 +235,32 @@ impl Metadata {
         &self.schemas
     }
 
-    /// The link that copies the schemas of its source, until its last mirror is promoted. Only the source
-    /// gives out ids meanwhile.
+    /// Whether a topic of this link is a mirror. Looks at all topics.
+    pub fn has_mirrors(&self, link: &str) -> bool {
+        self.topics().any(|topic| topic.mirrored_by() == Some(link))
+    }
+
+    /// The link whose source has the registry that clients change. No schema can be changed here
+    /// meanwhile.
     pub fn schema_link(&self) -> Option<&str> {
-        self.links.with_registry().find(|name| {
-            let topics = self.topics_of_link(name);
-            // A link without topics is about to get its first ones.
-            topics.is_empty() || topics.iter().any(|(topic, _)| topic.mirrored_by().is_some())
+        self.links.with_registry().find(|name| match self.links.by_name[*name].role {
+            Some(role) => role != SiteRole::Active,
+            None if self.features().allows(Feature::SecondSite) => self.has_mirrors(name),
+            // Older nodes take a link without topics for one that is about to get its first ones.
+            None => self.has_mirrors(name) || self.topics_of_link(name).is_empty(),
         })
+    }
+
+    /// Whether the topic is a mirror that deletes records when its source does, and only then.
+    pub fn follows_deletions(&self, topic: &Topic) -> bool {
+        topic.mirrored_by().is_some() && !self.keeps_retention(topic)
+    }
+
+    /// Whether the topic has a link that leaves its retention alone.
+    pub fn keeps_retention(&self, topic: &Topic) -> bool {
+        let Some(linked) = topic.linked() else { return false };
+        let link = self.link(&linked.link);
+        linked.demotion.keeps_retention || link.is_some_and(|link| link.settings.contains_key(KEEP))
     }
 
     /// For a version that is kept for long. Schemas are indexed by digest, so the versions of an

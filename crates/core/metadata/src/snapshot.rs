@@ -14,6 +14,8 @@
 //! It stores each list of replicas once, because thousands of segments share the same one. A sealed
 //! segment takes about 30 bytes, and 16 more with its digest.
 
+mod sites;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -27,6 +29,7 @@ use walrus_types::{
     StorageId, TimestampMs, TopicId, TopicPartition, batch,
 };
 
+use self::sites::SitesImage;
 use crate::{
     bucket::{Bucket, Inherited, Staged},
     compaction::Compaction,
@@ -85,7 +88,7 @@ struct CutsImage {
 /// Follows [`CutsImage`], unless it is empty. The deletions follow it in the same way.
 type Pins = Vec<(TopicPartition, Pin)>;
 
-/// Follows the deletions, unless it is empty.
+/// Follows the deletions, unless it is empty. [`SitesImage`] follows it in the same way.
 type GivenUpImage = Vec<(TopicPartition, Vec<GivenUp>)>;
 
 /// Why a snapshot was refused.
@@ -237,7 +240,10 @@ impl Metadata {
         for (id, chain) in self.partitions().filter(|(_, chain)| !chain.given_up.is_empty()) {
             given_up.push((id, chain.given_up.to_vec()));
         }
-        if !given_up.is_empty() {
+        let sites = self.sites_image();
+        if sites != SitesImage::default() {
+            extended(Vec::new(), &(pins, deletions, given_up, sites))
+        } else if !given_up.is_empty() {
             extended(Vec::new(), &(pins, deletions, given_up))
         } else if deletions != deletions::Image::default() {
             extended(Vec::new(), &(pins, deletions))
@@ -352,7 +358,8 @@ impl Metadata {
         let (cuts, rest): (CutsImage, _) = optional(rest)?;
         let (pins, rest): (Pins, _) = optional(rest)?;
         let (deletions, rest): (deletions::Image, _) = optional(rest)?;
-        let given_up: GivenUpImage = whole(optional(rest)?)?;
+        let (given_up, rest): (GivenUpImage, _) = optional(rest)?;
+        let sites: SitesImage = whole(optional(rest)?)?;
         let security = Arc::new(security.with_revoked(revoked));
         let quotas = Arc::new(quotas);
         let bucket = bucket.map(Arc::new);
@@ -392,6 +399,7 @@ impl Metadata {
         state.set_pins(pins).ok_or(SnapshotError::Broken("a pin has no partition"))?;
         state.set_given_up(given_up).ok_or(SnapshotError::Broken("a gap has no partition"))?;
         state.schemas = Arc::new(Schemas::from_image(schemas).map_err(SnapshotError::Broken)?);
+        state.set_sites(sites).ok_or(SnapshotError::Broken("a demoted topic has no link"))?;
         state.verify().map_err(SnapshotError::Broken)?;
         Ok(state)
     }

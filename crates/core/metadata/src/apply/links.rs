@@ -8,10 +8,10 @@ use walrus_types::{
 
 use super::{configs::change, mirrors::epoch_above, topics::is_name};
 use crate::{
-    AddPartitions, ConfigResource, LinkChange, LinkRefusal, Metadata, NewMirror, SegmentKey,
-    SetConfigs, Topic, TopicStep,
+    AddPartitions, ConfigResource, Demotions, Feature, LinkChange, LinkRefusal, Metadata,
+    NewMirror, SegmentKey, SetConfigs, Topic, TopicStep,
     limits::{LINKS_MAX, OFFSETS},
-    link::{Link, LinkedPartition, LinkedTopic, PRODUCER_ID_MIN, Stage},
+    link::{Demotion, Link, LinkedPartition, LinkedTopic, PRODUCER_ID_MIN, SiteRole, Stage},
 };
 
 /// The size of the range of producer ids that a linked cluster chooses for itself.
@@ -30,7 +30,7 @@ impl Metadata {
         let mut changed = self.clone();
         changed.apply_link_change(name, change)?;
         if !change.is_routine() {
-            changed.jump_schema_ids_if_copying_ended(self);
+            changed.notice_end_of_copying(self);
         }
         changed.check_links(self);
         *self = changed;
@@ -42,12 +42,36 @@ impl Metadata {
         self.next_producer >= PRODUCER_ID_MIN
     }
 
-    /// When a link stops copying schemas, its source may have given out ids that were not copied.
-    /// Copied records may name them, so this cluster must not give them to other schemas.
-    pub(super) fn jump_schema_ids_if_copying_ended(&mut self, before: &Self) {
-        if before.schema_link().is_some() && self.schema_link().is_none() {
-            Arc::make_mut(&mut self.schemas).jump_ids();
+    /// Lets this cluster change its schemas if the last mirror of a link is gone since `before`.
+    pub(super) fn notice_end_of_copying(&mut self, before: &Self) {
+        if !self.features().allows(Feature::SecondSite) {
+            // The source may have given out ids that were not copied. Copied records may name them,
+            // and this cluster has no range of its own yet.
+            if before.schema_link().is_some() && self.schema_link().is_none() {
+                Arc::make_mut(&mut self.schemas).jump_ids();
+            }
+            return;
         }
+        for (name, link) in &before.links.by_name {
+            let has_ended = link.role != Some(SiteRole::Active)
+                && before.has_mirrors(name)
+                && !self.has_mirrors(name)
+                && !self.topics_of_link(name).is_empty();
+            if has_ended {
+                self.link_mut(name).role = Some(SiteRole::Active);
+            }
+        }
+    }
+
+    /// Makes sure that a linked cluster has a range of schema ids for the next command.
+    pub(super) fn claim_schema_ids(&mut self) {
+        let needs_range = self.was_linked()
+            && self.features().allows(Feature::SecondSite)
+            && !self.schemas.has_own_ids();
+        let Some(cluster) = self.cluster.filter(|_| needs_range) else { return };
+        let cluster = cluster.to_string();
+        let source = self.links.by_name.values().find_map(|link| link.cluster.as_deref());
+        Arc::make_mut(&mut self.schemas).claim_ids(&cluster, source);
     }
 
     fn apply_link_change(&mut self, link: &str, change: &LinkChange) -> Result<(), LinkRefusal> {
@@ -61,9 +85,9 @@ impl Metadata {
             LinkChange::Pin(cluster) => self.pin_source(link, cluster),
             LinkChange::Mirror(new) => self.add_mirror(link, new),
             LinkChange::Configs(topic, changes) => self.set_mirror_configs(link, *topic, changes),
-            LinkChange::Topics(topics, step) => {
-                topics.iter().try_for_each(|topic| self.step_topic(link, topic, *step))
-            }
+            LinkChange::Topics(topics, step) => self.step_topics(link, topics, *step),
+            LinkChange::Demote(demotions) => self.demote(link, demotions),
+            LinkChange::Role { from, to } => self.set_role(link, *from, *to),
             LinkChange::Partition(id, epoch, step) => self.step_partition(link, *id, *epoch, step),
         }
     }
@@ -204,6 +228,51 @@ impl Metadata {
         Ok(())
     }
 
+    fn set_role(
+        &mut self,
+        link: &str,
+        from: Option<SiteRole>,
+        to: SiteRole,
+    ) -> Result<(), LinkRefusal> {
+        let link = self.link_mut(link);
+        if link.role != from {
+            return Err(LinkRefusal::Changed);
+        }
+        link.role = Some(to);
+        Ok(())
+    }
+
+    fn demote(&mut self, link: &str, demotions: &Demotions) -> Result<(), LinkRefusal> {
+        let Demotions { ref topics, at, source_drops_markers, role } = *demotions;
+        for (name, demotion) in topics {
+            self.step_topic(link, name, TopicStep::Demote { at, source_drops_markers })?;
+            let id = self.topic_named(name).expect("the step has found the topic").id;
+            let linked = self.topic_mut(id).linked.as_mut().expect("the step has linked it");
+            Arc::make_mut(linked).demotion = demotion.clone();
+        }
+        if role.is_some() {
+            self.link_mut(link).role = role;
+        }
+        Ok(())
+    }
+
+    fn step_topics(
+        &mut self,
+        link: &str,
+        names: &[String],
+        step: TopicStep,
+    ) -> Result<(), LinkRefusal> {
+        for name in names {
+            self.step_topic(link, name, step)?;
+        }
+        // This also reaches a link that has only a registry, and no topic.
+        let takes_over = matches!(step, TopicStep::Promote { .. } | TopicStep::Failover);
+        if takes_over && self.features().allows(Feature::SecondSite) && !self.has_mirrors(link) {
+            self.link_mut(link).role = Some(SiteRole::Active);
+        }
+        Ok(())
+    }
+
     fn step_topic(&mut self, link: &str, name: &str, step: TopicStep) -> Result<(), LinkRefusal> {
         // For a deleted topic, a retry means that the link may copy it again.
         if step == TopicStep::Retry && self.link_mut(link).deleted.remove(name) {
@@ -281,7 +350,11 @@ fn after_step(
         }
         TopicStep::Verified { at, is_equal } => linked.verified = Some((at, is_equal)),
         TopicStep::TrustMarkers => linked.source_drops_markers = false,
+        TopicStep::HandOverConfigs => linked.demotion.owns_configs = false,
         TopicStep::Retry => {}
+    }
+    if linked.stage != Stage::Mirror {
+        linked.demotion.owns_configs = false;
     }
     Ok(linked)
 }
@@ -320,5 +393,6 @@ fn mirror_of(link: &str, since: TimestampMs, source_drops_markers: bool) -> Link
         source_drops_markers,
         since,
         verified: None,
+        demotion: Demotion::default(),
     }
 }

@@ -90,7 +90,7 @@ impl Metadata {
             Command::DeleteTopics(topics) => {
                 let old = self.clone();
                 let deleted = topics.iter().map(|id| self.delete_topic(*id)).collect();
-                self.jump_schema_ids_if_copying_ended(&old);
+                self.notice_end_of_copying(&old);
                 Reply::TopicsDeleted(deleted)
             }
             Command::AddPartitions(add) => Reply::PartitionsAdded(self.add_partitions(add)),
@@ -142,7 +142,11 @@ impl Metadata {
         seen: Option<u64>,
         changes: &[SchemaChange],
     ) -> Result<(), SchemaRefusal> {
-        self.schemas = Arc::new(self.schemas.changed(seen, changes)?);
+        let mut claimed = self.clone();
+        if changes.iter().any(|change| matches!(change, SchemaChange::Register { .. })) {
+            claimed.claim_schema_ids();
+        }
+        self.schemas = Arc::new(claimed.schemas.changed(seen, changes)?);
         Ok(())
     }
 

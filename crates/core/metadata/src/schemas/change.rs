@@ -126,6 +126,7 @@ impl Schemas {
     /// schema, and never a wrong one.
     pub(crate) fn jump_ids(&mut self) {
         self.id_floor = self.id_max().saturating_add(ID_JUMP);
+        self.own_ids = None;
         self.revision += 1;
         self.shared_revision = self.revision;
     }
@@ -168,6 +169,7 @@ impl Schemas {
             }
             SchemaChange::Skip(id) => {
                 self.id_floor = self.id_floor.max(*id);
+                self.own_ids.take_if(|ids| ids.start <= *id);
                 self.shared_revision = self.revision;
             }
         }
@@ -183,6 +185,9 @@ impl Schemas {
     ) -> Result<i32, SchemaRefusal> {
         if let Some(known) = self.id_of(context, schema, normalizes) {
             return Ok(known);
+        }
+        if let Some(ids) = self.own_ids.as_ref().filter(|ids| !ids.is_empty()) {
+            return Ok(ids.start);
         }
         let last = self.last_ids.get(context).copied().unwrap_or(self.id_floor);
         successor(last.max(self.id_floor))
@@ -214,6 +219,7 @@ impl Schemas {
             }
         }
         self.spent.remove(&id);
+        self.pass_own_id(id.number);
         let last = self.last_ids.get(&id.context).map_or(id.number, |last| id.number.max(*last));
         self.last_ids.insert(id.context, last);
         self.insert_version(place, version, schema);

@@ -10,12 +10,16 @@ mod change;
 mod check;
 mod copy;
 mod image;
+mod ranges;
 mod schema;
 mod state;
 
 pub(crate) use self::image::Image;
 pub use self::{
     change::{ID_JUMP, SchemaChange, SchemaRefusal},
-    schema::{Digest, Reference, Schema, SchemaId, SubjectVersion, context_of, qualified},
+    ranges::RANGED_ID_MIN,
+    schema::{
+        DIVERGED, Digest, Reference, Schema, SchemaId, SubjectVersion, context_of, qualified,
+    },
     state::{Schemas, Settings, Version},
 };

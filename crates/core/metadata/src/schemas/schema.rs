@@ -9,6 +9,10 @@ const CONTEXT_START: &str = ":.";
 /// The default context as clients may write it. It is stored as the empty name.
 const DEFAULT_CONTEXT: &str = ":.:";
 
+/// A link adds this to the name of a subject, for the versions that it has replaced by those of its
+/// source. Their ids still resolve there.
+pub const DIVERGED: &str = ".diverged";
+
 /// An MD5 digest of a schema, which `walrus-registry` computes.
 pub type Digest = [u8; 16];
 /// The place of a version: its subject with the context, and its number.

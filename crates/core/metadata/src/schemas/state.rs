@@ -1,7 +1,7 @@
 //! The state of the registry and its queries, and the steps that keep its indexes up to date.
 //! `change.rs` decides whether a step is allowed.
 
-use std::{borrow::Borrow, collections::BTreeMap, iter::successors, sync::Arc};
+use std::{borrow::Borrow, collections::BTreeMap, iter::successors, ops::Range, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
@@ -34,6 +34,9 @@ pub struct Schemas {
     pub(super) last_ids: Map<Box<str>, i32>,
     /// New ids are greater than this one, in every context.
     pub(super) id_floor: i32,
+    /// The unused ids of the range of this cluster, if it has one: see `ranges.rs`. All contexts take
+    /// their new ids from it. Snapshots have it at their end.
+    pub(crate) own_ids: Option<Range<i32>>,
     /// Counts the commands that have changed this state. A proposer names the revision that it has
     /// seen, so that a decision which is out of date is rejected.
     pub(super) revision: u64,

@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use walrus_metadata::{
-    Chain, Command, LinkChange, Metadata, NewMirror, PartitionStep, Reason, Roll, TopicStep,
-    link::{REGISTRY, Stage, Stop},
+    Chain, Command, Demotions, LinkChange, Metadata, NewMirror, PartitionStep, Reason, Roll,
+    TopicStep,
+    link::{Demotion, REGISTRY, SiteRole, Stage, Stop},
 };
 use walrus_testing::seeds::{self, Reached};
-use walrus_types::{Epoch, Offset, TopicPartition};
+use walrus_types::{Epoch, Offset, PartitionIndex, TopicPartition};
 
 use crate::world::{NOW, apply, new_topic, roll, sealed, topic, upgraded_world};
 
@@ -48,9 +49,25 @@ fn topic_step(random: &mut StdRng) -> LinkChange {
         TopicStep::Reverse,
         TopicStep::Demote { at: NOW, source_drops_markers: false },
         TopicStep::Retry,
+        TopicStep::HandOverConfigs,
         TopicStep::Verified { at: NOW, is_equal: true },
     ];
     LinkChange::Topics(vec![pick(random, &TOPIC_NAMES).to_owned()], pick(random, &steps))
+}
+
+fn change_of_role(random: &mut StdRng) -> LinkChange {
+    let roles = [SiteRole::Standby, SiteRole::HandingOver, SiteRole::Active];
+    let role = random.random::<bool>().then(|| pick(random, &roles));
+    if random.random() {
+        return LinkChange::Role { from: role, to: pick(random, &roles) };
+    }
+    let demotion = Demotion {
+        keeps_retention: random.random(),
+        owns_configs: random.random(),
+        source_starts: BTreeMap::from([(PartitionIndex(0), Offset(random.random_range(0..5)))]),
+    };
+    let topics = vec![(pick(random, &TOPIC_NAMES).to_owned(), demotion)];
+    LinkChange::Demote(Demotions { topics, at: NOW, source_drops_markers: false, role })
 }
 
 fn partition_step(random: &mut StdRng, id: TopicPartition, chain: &Chain) -> LinkChange {
@@ -86,7 +103,8 @@ fn command(random: &mut StdRng, state: &Metadata) -> Command {
         2 => LinkChange::Delete,
         3 => return Command::DeleteTopics(vec![topic(2)]),
         4..7 => mirror(random),
-        7..15 => topic_step(random),
+        7..14 => topic_step(random),
+        14 => change_of_role(random),
         15..30 => partition_step(random, id, chain),
         _ => return roll_of(random, id, chain),
     };
