@@ -33,7 +33,7 @@ pub struct OutOfRange {
     pub mirror: Range<Offset>,
     /// The log start offset of the source.
     pub source_start: Offset,
-    /// Whether the link has the setting `keep`.
+    /// Whether the mirror has a retention of its own.
     pub keeps: bool,
     /// Whether clients wrote the topic here before it became a mirror.
     pub was_demoted: bool,
@@ -97,6 +97,13 @@ pub fn has_lost_records(writer: SourceWriter, source_end: Offset, mirror_end: Of
 /// The mirror here is then the only complete copy.
 pub fn is_catching_up(writer: SourceWriter, source_end: Offset, mirror_end: Offset) -> bool {
     writer == SourceWriter::LinkFromHere && source_end < mirror_end
+}
+
+/// The log start offset to which a mirror is to be pruned, if its source has deleted records since
+/// the mirror began to follow it. `start_at_demotion` is where the source began at that time.
+pub fn followed_start(source_start: Offset, start_at_demotion: Option<Offset>) -> Option<Offset> {
+    let is_new = Some(source_start) > start_at_demotion || planted::is("old-deletions-followed");
+    is_new.then_some(source_start)
 }
 
 /// Whether a reason to stop still holds, if the attempt that has found it began in the epoch

@@ -9,10 +9,15 @@
 //!  groups ─── the committed offsets that are copied, and how the two clusters differ
 //!  compare ── the first offset at which two logs differ
 //!  back ───── the requests that give records the same offsets at a plain Kafka
+//!  report ─── what a cluster tells the links of other clusters about its own links
+//!  roles ──── which of two sites changes schemas and access, and what a demotion keeps
+//!  schemas ── the subjects in which two registries differ
+//!  access ─── the changes that make ACLs, quotas and users equal to those of the source
 //! ```
 //!
 //! All bytes are input from outside. `docs/internals/links.md` has the rules.
 
+pub mod access;
 pub mod back;
 pub mod bounds;
 pub mod compare;
@@ -20,6 +25,9 @@ pub mod copy;
 pub mod forward;
 pub mod groups;
 mod records;
+pub mod report;
+pub mod roles;
+pub mod schemas;
 pub mod settings;
 pub mod topics;
 

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use walrus_metadata::link::{KEEP, REGISTRY};
+use walrus_metadata::link::{ACCESS, KEEP, REGISTRY, SUBJECTS};
 use walrus_types::{TimestampMs, units};
 
+use crate::access::Copied;
+
 /// The names of all settings.
-pub const NAMES: [&str; 11] = [
+pub const NAMES: [&str; 13] = [
     "source",
     "source-config",
     "topics",
@@ -18,6 +20,8 @@ pub const NAMES: [&str; 11] = [
     "paused",
     REGISTRY,
     "registry-config",
+    SUBJECTS,
+    ACCESS,
 ];
 
 /// The settings of one link. `docs/links.md` explains them.
@@ -31,6 +35,9 @@ pub struct Settings {
     pub registry: Option<String>,
     /// A file on each node with the TLS settings and the login for that registry.
     pub registry_config: Option<String>,
+    /// The subjects that are copied from that registry.
+    pub subjects: Patterns,
+    pub access: Copied,
     pub topics: Patterns,
     pub groups: Patterns,
     /// Bytes per second.
@@ -58,7 +65,8 @@ pub fn check(name: &str, given: &str) -> Result<Option<String>, String> {
         }
         REGISTRY => stored_url(value),
         "topics" => stored_topics(value),
-        "groups" => Ok((value != "*").then(|| value.to_owned())),
+        ACCESS => stored_access(value),
+        "groups" | SUBJECTS => Ok((value != "*").then(|| value.to_owned())),
         "rate" => stored_rate(value),
         "from" => stored_time(value),
         KEEP | "forward" | "paused" => stored_switch(value),
@@ -99,6 +107,12 @@ fn stored_topics(value: &str) -> StoredValue {
     Ok(Some(value.to_owned()))
 }
 
+fn stored_access(value: &str) -> StoredValue {
+    let expected = "some of acls, quotas, users and admins with commas between them, or none";
+    let words = Copied::of(value).ok_or(expected)?.to_string();
+    Ok((!words.is_empty()).then_some(words))
+}
+
 fn stored_rate(value: &str) -> StoredValue {
     let rate = units::bytes(value.trim_end_matches("/s")).ok_or("bytes per second, like 50MiB")?;
     Ok((rate > 0).then(|| rate.to_string()))
@@ -130,6 +144,8 @@ impl Settings {
             source_config: stored.get("source-config").cloned(),
             registry: stored.get(REGISTRY).cloned(),
             registry_config: stored.get("registry-config").cloned(),
+            subjects: Patterns(text(SUBJECTS, "*").to_owned()),
+            access: Copied::of(text(ACCESS, "")).unwrap_or_default(),
             topics: Patterns(text("topics", "").to_owned()),
             groups: Patterns(text("groups", "*").to_owned()),
             rate: text("rate", "").parse().ok(),
@@ -138,6 +154,11 @@ impl Settings {
             forwards: stored.contains_key("forward"),
             is_paused: stored.contains_key("paused"),
         }
+    }
+
+    /// Whether the link copies anything for which its role decides.
+    pub fn has_role(&self) -> bool {
+        self.registry.is_some() || self.access != Copied::default()
     }
 }
 
