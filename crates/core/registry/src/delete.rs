@@ -23,7 +23,8 @@ struct Target {
 }
 
 impl Registry<'_> {
-    /// `DELETE /subjects/SUBJECT`, which also removes the settings of the subject.
+    /// `DELETE /subjects/SUBJECT`. The settings of the subject stay until its permanent deletion,
+    /// because a producer may register its schema again at any moment.
     pub(crate) fn delete_subject(self, request: &Request, subject: &str) -> Result<Outcome, Error> {
         self.authorize(Operation::Delete, subject)?;
         let places = self.existing_versions(subject, Include::Deleted)?;
@@ -36,10 +37,11 @@ impl Registry<'_> {
         let is_permanent = request.flag("permanent");
         let versions = self.deletable(&places, is_permanent, &target)?;
         let response = json!(versions);
-        let changes = vec![
-            SchemaChange::Delete { subject: subject.into(), versions, is_permanent },
-            SchemaChange::Set(subject.to_owned(), Settings::new()),
-        ];
+        let mut changes =
+            vec![SchemaChange::Delete { subject: subject.into(), versions, is_permanent }];
+        if is_permanent {
+            changes.push(SchemaChange::Set(subject.to_owned(), Settings::new()));
+        }
         Ok(Outcome::Change(changes, Some(response)))
     }
 

@@ -96,6 +96,12 @@ impl Request {
         subject
     }
 
+    /// The topic of `GET /walrus/topics/TOPIC`. The registry does not know topics, so its node responds.
+    pub fn topic(&self) -> Option<&str> {
+        let [first, second, topic] = &self.path[..] else { return None };
+        (self.method == Method::Get && first == "walrus" && second == "topics").then_some(topic)
+    }
+
     /// Whether it asks for the schema of an id or a GUID.
     pub fn is_by_id(&self) -> bool {
         self.id_or_guid().is_some()

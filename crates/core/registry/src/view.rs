@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use serde_json::Value;
 use walrus_metadata::{
-    schemas::{SchemaChange, SchemaId, Schemas, SubjectVersion},
+    schemas::{DIVERGED, SchemaChange, SchemaId, Schemas, SubjectVersion},
     security::Operation,
 };
 
@@ -87,6 +87,11 @@ impl Registry<'_> {
             || self.rights.allows(Operation::Write, Some(subject))
     }
 
+    /// A client must not lose an id because a link has moved its version to `SUBJECT.diverged`.
+    fn may_read_ids_of(self, subject: &str) -> bool {
+        self.may_read(subject.strip_suffix(DIVERGED).unwrap_or(subject))
+    }
+
     /// Whether the client may read a subject that has this schema, or one whose schema refers to
     /// it, directly or not. A client needs all of those to decode a record.
     pub(crate) fn may_read_id(self, id: &SchemaId) -> bool {
@@ -94,7 +99,7 @@ impl Registry<'_> {
         let mut visited = BTreeSet::new();
         while let Some(id) = pending.pop() {
             for place @ (subject, _) in self.state.uses(id) {
-                if self.may_read(subject) {
+                if self.may_read_ids_of(subject) {
                     return true;
                 }
                 for referrer in self.state.referrers(place) {

@@ -62,6 +62,12 @@ pub(super) async fn run(
             "Records with these ids cannot be decoded any more, unless another subject has the id.",
         ),
     };
+    if schema.version.is_none() {
+        preview = preview.effect(match deletion {
+            Deletion::Soft => "The config of the subject stays, and applies to new versions.",
+            Deletion::Permanent => "The config of the subject is deleted too.",
+        });
+    }
     preview = preview.unknown("whether a reference or the mode of the subject forbids that");
     describe_topic(client, &target.subject, &mut preview).await;
     if target.subject != schema.subject {

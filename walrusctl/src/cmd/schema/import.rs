@@ -72,7 +72,7 @@ async fn read_subjects(
         let new_line = || Progress::new(console, "reading subjects", total as u64);
         progress.get_or_insert_with(new_line).at(done as u64, "");
     };
-    Ok(source.all(prefix, &Subjects::new(), report).await?)
+    Ok(source.all(prefix, report).await?)
 }
 
 /// Puts the subjects into a schema context, whose name may be given as `name`, `.name` or

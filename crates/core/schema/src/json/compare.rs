@@ -309,10 +309,10 @@ impl Comparison<'_> {
             if !is_left_open {
                 return Err(fault);
             }
-            require!(
-                self.policy == Policy::Lenient && !self.writer_may_name_elsewhere(name)?,
-                "{WRITER_IS_OPEN}"
-            );
+            require!(self.policy == Policy::Lenient, "{WRITER_IS_OPEN}");
+            for link in self.named_elsewhere(name)? {
+                self.covers(reader_node, Written::all(link))?;
+            }
         }
         Ok(())
     }
@@ -337,14 +337,16 @@ impl Comparison<'_> {
         Ok(())
     }
 
-    /// Whether another part of a combination may name the property that this node leaves open.
-    /// Producers may then write it, even if they write only what their schema names.
-    fn writer_may_name_elsewhere(&self, name: &str) -> Result<bool, Fault> {
+    /// The nodes with which other parts of a combination may name the property that this node leaves
+    /// open. Producers may then write it, even if they write only what their schema names.
+    fn named_elsewhere(&self, name: &str) -> Result<Vec<Link>, Fault> {
         let nodes = &self.writer_schema.nodes;
         self.budget.scan(nodes.len())?;
-        let mut objects = nodes.iter().filter_map(|node| node.objects.as_ref());
-        Ok(nodes.iter().any(is_combination)
-            && objects.any(|rules| rules.properties.contains_key(name)))
+        if !nodes.iter().any(is_combination) {
+            return Ok(Vec::new());
+        }
+        let objects = nodes.iter().filter_map(|node| node.objects.as_ref());
+        Ok(objects.filter_map(|rules| rules.properties.get(name).copied()).collect())
     }
 
     fn compare_pattern_properties(
