@@ -86,6 +86,20 @@ impl Client {
         Ok(configs.into_values().flatten().collect())
     }
 
+    /// The value of one config of the whole cluster, if the cluster has it.
+    ///
+    /// # Errors
+    /// [`Error`].
+    pub async fn cluster_config(&self, config: &str) -> Result<Option<String>, Error> {
+        let mut request = Resource::Broker.request(&[""]);
+        request.resources[0].configuration_keys = Some(vec![text(config)]);
+        let response = self.ask_any(&request).await?;
+        let result = response.results.first().ok_or_else(|| Error::missing(config.to_owned()))?;
+        Error::check(result.error_code, result.error_message.as_deref(), || config.to_owned())?;
+        let entry = result.configs.iter().find(|entry| entry.name.as_str() == config);
+        Ok(entry.and_then(|entry| entry.value.as_ref()).map(ToString::to_string))
+    }
+
     /// The level of a feature that the cluster has finalised, if it has this feature.
     ///
     /// # Errors

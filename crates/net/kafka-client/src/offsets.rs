@@ -8,7 +8,11 @@ use walrus_wire::kafka_protocol::messages::{
     list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
 };
 
-use crate::{client::Client, error::Error, topics::text};
+use crate::{
+    client::Client,
+    error::Error,
+    topics::{Topic, text},
+};
 
 /// The timestamp with which ListOffsets asks for the log start offset.
 const EARLIEST: i64 = -2;
@@ -48,6 +52,40 @@ impl Client {
             offsets.extend(self.list_offsets(topic, &without_record, At::End).await?);
         }
         Ok(offsets)
+    }
+
+    /// The offsets of all partitions of these topics, by topic and index. This takes one request
+    /// for each leader, and one more for each topic that has changed its leaders.
+    ///
+    /// # Errors
+    /// [`Error`], for the first partition that has one.
+    pub async fn offsets_of_topics(
+        &self,
+        topics: &[&Topic],
+        at: At,
+    ) -> Result<BTreeMap<String, BTreeMap<i32, i64>>, Error> {
+        let mut found = BTreeMap::<String, BTreeMap<i32, i64>>::new();
+        for (leader, request) in requests_by_leader(topics, at) {
+            // Whatever fails here is asked again below, where the leaders are looked up.
+            let Ok(response) = self.ask_node(leader, &request, self.limits().answer).await else {
+                continue;
+            };
+            for topic in response.topics {
+                let offsets = found.entry(topic.name.to_string()).or_default();
+                for partition in topic.partitions {
+                    if partition.error_code == 0 && partition.offset >= 0 {
+                        offsets.insert(partition.partition_index, partition.offset);
+                    }
+                }
+            }
+        }
+        for topic in topics {
+            let offsets = found.entry(topic.name.clone()).or_default();
+            let indexes = topic.partitions.iter().map(|partition| partition.index);
+            let missing: Vec<i32> = indexes.filter(|index| !offsets.contains_key(index)).collect();
+            offsets.extend(self.offsets(&topic.name, &missing, at).await?);
+        }
+        Ok(found)
     }
 
     /// The offsets as the leaders return them. A retry asks only for those that are still missing.
@@ -134,6 +172,26 @@ impl Client {
         let result = result.ok_or_else(|| Error::missing(about()))?;
         Error::check(result.error_code, None, about)
     }
+}
+
+fn requests_by_leader(topics: &[&Topic], at: At) -> BTreeMap<i32, ListOffsetsRequest> {
+    let mut requests = BTreeMap::<i32, ListOffsetsRequest>::new();
+    for topic in topics {
+        let mut by_leader = BTreeMap::<i32, Vec<i32>>::new();
+        for partition in &topic.partitions {
+            if let Some(leader) = partition.leader {
+                by_leader.entry(leader).or_default().push(partition.index);
+            }
+        }
+        for (leader, indexes) in by_leader {
+            let request = list_offsets_request(&topic.name, &indexes, at);
+            match requests.get_mut(&leader) {
+                Some(joined) => joined.topics.extend(request.topics),
+                None => drop(requests.insert(leader, request)),
+            }
+        }
+    }
+    requests
 }
 
 fn list_offsets_request(topic: &str, partitions: &[i32], at: At) -> ListOffsetsRequest {

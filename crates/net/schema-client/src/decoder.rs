@@ -21,6 +21,8 @@ use crate::{
 const SCHEMAS_MAX: usize = 1_000;
 /// Binary keys can look like any number of ids. After this many misses, no more are asked for.
 const MISSES_MAX: usize = 50;
+/// A number in binary form can begin like the tag of a schema, and the rest can fit that schema.
+const NUMBER_BYTES_MAX: usize = 8;
 /// The misses are forgotten this long after the last one.
 const ASK_AGAIN_AFTER: Duration = Duration::from_secs(10);
 
@@ -64,6 +66,7 @@ impl Decoder {
         [Part::Key, Part::Value].map(|part| Self {
             lookup: Lookup {
                 registry: registry.clone(),
+                topic: topic.to_owned(),
                 subject: format!("{topic}-{}", part.name()),
                 context: context.map(context_prefix),
             },
@@ -87,7 +90,19 @@ impl Decoder {
         {
             return Some(Err(Undecoded::Failed(why)));
         }
-        Some(decode_with_any(self.schemas.get(&tag)?, tag, body))
+        let candidates = self.schemas.get(&tag)?;
+        let mut decoded = decode_with_any(candidates, tag, body);
+        let may_be_binary = self.part == Part::Key || bytes.len() <= NUMBER_BYTES_MAX;
+        if let Ok(decoded) = &mut decoded
+            && may_be_binary
+            && !candidates.schemas.iter().any(|candidate| candidate.is_expected)
+        {
+            decoded.doubt.get_or_insert_with(|| {
+                let subject = &self.lookup.subject;
+                format!("{subject} does not have {tag}, so these bytes may be a number or other binary data")
+            });
+        }
+        Some(decoded)
     }
 
     /// Puts the schema of `tag` into the cache, or records the miss.

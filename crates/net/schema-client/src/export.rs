@@ -25,15 +25,22 @@ impl Registry {
     /// Reads the subjects that begin with `prefix`, with their configs but without their modes. The
     /// contexts and the registry itself are listed like subjects, for their configs.
     ///
-    /// Of the versions in `known`, only the newest of each subject is read again. `progress` gets
-    /// the number of subjects that are done, and the number of all.
+    /// `progress` gets the number of subjects that are done, and the number of all.
     pub async fn all(
         &self,
         prefix: &str,
+        progress: impl FnMut(usize, usize),
+    ) -> Result<Subjects, Error> {
+        self.subjects(self.scopes(prefix).await?, &Subjects::new(), progress).await
+    }
+
+    /// As [`Self::all`], for these names. The older versions in `known` are not read again.
+    pub async fn subjects(
+        &self,
+        names: BTreeSet<String>,
         known: &Subjects,
         mut progress: impl FnMut(usize, usize),
     ) -> Result<Subjects, Error> {
-        let names = self.scopes(prefix).await?;
         let total = names.len();
         let size = &SizeLimit::default();
         let read = |name: String| async move {
@@ -52,7 +59,7 @@ impl Registry {
 
     /// The names that begin with `prefix`: those of subjects, those of contexts as `:.name:`, and the
     /// empty name of the registry.
-    async fn scopes(&self, prefix: &str) -> Result<BTreeSet<String>, Error> {
+    pub async fn scopes(&self, prefix: &str) -> Result<BTreeSet<String>, Error> {
         let mut names: BTreeSet<String> = self.get("/subjects?deleted=true").await?;
         // Not every registry has contexts.
         let contexts: Option<Vec<String>> = self.find("/contexts").await?;
@@ -79,19 +86,23 @@ impl Registry {
         let numbers = self.version_numbers(name, "?deleted=true").await?;
         let live_numbers = self.version_numbers(name, "").await?;
         let mut versions = Vec::new();
-        for &number in &numbers {
-            // After a permanent deletion, the newest number can belong to another schema.
-            let is_newest = numbers.last() == Some(&number);
-            let version = match known_version(known, number) {
-                Some(version) if !is_newest => version.clone(),
+        // After a permanent deletion or a failover, a known number can belong to another schema. So
+        // the known versions count only from the newest one on that has proved to be the same.
+        let mut is_known_right = false;
+        for &number in numbers.iter().rev() {
+            let known = known_version(known, number);
+            let version = match known {
+                Some(version) if is_known_right => version.clone(),
                 _ => self.version(name, Some(number)).await?,
             };
+            is_known_right |= known.is_some_and(|known| known.id == version.id);
             if version.id.is_none() {
                 return Err(Error::Unusable(format!("version {number} of {name} has no id")));
             }
             size.add(&version.body())?;
             versions.push(SchemaVersion { deleted: !live_numbers.contains(&number), ..version });
         }
+        versions.reverse();
         Ok(SubjectDefinition { config, versions })
     }
 

@@ -8,7 +8,10 @@ use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::Value;
-use walrus_admin_api::{escape, schema::SchemaVersion};
+use walrus_admin_api::{
+    escape,
+    schema::{SchemaVersion, TopicIds},
+};
 use walrus_schema::{Parsed, wire::Tag};
 
 use crate::{
@@ -30,6 +33,7 @@ const REMEDY: &str = "name the context with --schema-context NAME, or in a searc
 #[derive(Debug)]
 pub(crate) struct Lookup {
     pub registry: Registry,
+    pub topic: String,
     /// `TOPIC-key` or `TOPIC-value`.
     pub subject: String,
     /// The context that the user has named, as `:.NAME:`.
@@ -49,6 +53,8 @@ pub(crate) struct Candidates {
 pub(crate) struct Candidate {
     pub parsed: Parsed,
     pub label: Arc<Label>,
+    /// Whether the subject of the topic has the schema, or the user or a GUID has named it.
+    pub is_expected: bool,
     stored: SchemaVersion,
 }
 
@@ -68,7 +74,7 @@ pub fn context_prefix(name: &str) -> String {
 impl Lookup {
     pub(crate) async fn candidates(&self, tag: Tag) -> Result<Candidates, Error> {
         let guid = match tag {
-            Tag::Id(id) => return self.of_id(id).await,
+            Tag::Id(id) => return self.unless_foreign(id, self.of_id(id).await?).await,
             Tag::Guid(guid) => guid,
         };
         // All ids of a GUID have the same schema, so the first one will do.
@@ -77,7 +83,30 @@ impl Lookup {
         let Some(id) = first["id"].as_i64().and_then(|id| i32::try_from(id).ok()) else {
             return Err(Error::Unusable("it has no id".into()));
         };
-        self.certain(id, &context_prefix(first["context"].as_str().unwrap_or("."))).await
+        let context = context_prefix(first["context"].as_str().unwrap_or("."));
+        let candidate = Candidate { is_expected: true, ..self.candidate(id, &context).await? };
+        Ok(Candidates { schemas: vec![candidate], doubt: None })
+    }
+
+    /// A link may have copied the record without its registry. The same id then means another schema
+    /// here, unless the schemas were imported.
+    async fn unless_foreign(&self, id: i32, mut found: Candidates) -> Result<Candidates, Error> {
+        if self.context.is_some() || !matches!(self.registry, Registry::OfCluster(_)) {
+            return Ok(found);
+        }
+        // Older nodes do not have the route.
+        let ids: Option<TopicIds> =
+            self.registry.find(&format!("/walrus/topics/{}", escape(&self.topic))).await?;
+        if id < ids.unwrap_or_default().foreign_below {
+            found.schemas.retain(|candidate| candidate.is_expected);
+            found.doubt = Some(format!(
+                "a link has copied {} without its registry, so schema {id} may be another one \
+                 there; name that registry with --registry URL, or trust this one with \
+                 --schema-context .",
+                self.topic
+            ));
+        }
+        Ok(found)
     }
 
     async fn of_id(&self, id: i32) -> Result<Candidates, Error> {
@@ -98,7 +127,11 @@ impl Lookup {
             return self.certain(id, &self.subject).await;
         }
         if let Some(alias) = self.alias().await? {
-            return self.of_alias(id, &alias, contexts).await;
+            let mut found = self.of_alias(id, &alias, contexts).await?;
+            for candidate in &mut found.schemas {
+                candidate.is_expected |= is_of(&candidate.label, &alias);
+            }
+            return Ok(found);
         }
         self.in_any_context(id, &self.subject, contexts).await
     }
@@ -255,7 +288,8 @@ impl Lookup {
         let preferred = uses.into_iter().max_by_key(|label| is_of(label, &self.subject));
         let format = found.schema.format.clone();
         let label = Arc::new(Label { id, format, ..preferred.unwrap_or_default() });
-        Ok(Candidate { parsed, label, stored: found.schema })
+        let is_expected = self.context.is_some() || is_of(&label, &self.subject);
+        Ok(Candidate { parsed, label, is_expected, stored: found.schema })
     }
 }
 
