@@ -1,5 +1,6 @@
 //! Links, which copy topics of another cluster: `/v1/links`.
 
+mod comparison;
 mod group;
 
 use std::collections::BTreeMap;
@@ -8,8 +9,9 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{Offset, TimestampMs};
 
-pub use self::group::{
-    Agreement, DifferenceCause, GroupObstacle, LinkGroup, OffsetDifference, WorksAt,
+pub use self::{
+    comparison::{Compared, SiteComparison, SiteDifference},
+    group::{Agreement, DifferenceCause, GroupObstacle, LinkGroup, OffsetDifference, WorksAt},
 };
 use crate::{finding::Finding, group::Missing, kind};
 
@@ -28,6 +30,13 @@ pub struct LinkStatus {
     /// The id of the source, from the first contact on.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
+    /// Where schemas and access are changed, if the link copies any: `active` for this cluster,
+    /// `standby` for the source, or `handing_over` during a planned switch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
+    /// The controller's last comparison of both clusters.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub comparison: Option<SiteComparison>,
     pub topics: Vec<LinkTopic>,
     pub groups: Vec<LinkGroup>,
     pub findings: Vec<Finding>,
@@ -125,6 +134,13 @@ impl LinkState {
     }
 }
 
+impl LinkTopic {
+    /// Whether the link writes one of its partitions.
+    pub fn has_mirror(&self) -> bool {
+        self.partitions.iter().any(|partition| partition.is_mirror)
+    }
+}
+
 impl LinkSum {
     /// Adds other partitions of the topic.
     pub fn add(&mut self, state: LinkState, lag: Option<u64>, lag_ms: u64) {
@@ -145,6 +161,15 @@ pub struct LinkRequest {
     pub topics: Vec<String>,
     #[serde(default)]
     pub dry_run: bool,
+    /// Lets a demotion or a rewind delete the records that the source does not keep.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub follows_source: bool,
+}
+
+impl LinkRequest {
+    pub const fn new(link: String, action: LinkAction, topics: Vec<String>) -> Self {
+        Self { link, action, topics, dry_run: false, follows_source: false }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -184,6 +209,12 @@ pub enum LinkAction {
         #[serde(default)]
         groups: Vec<String>,
     },
+    /// Compares both clusters, and changes nothing. With `settings`, the link need not exist.
+    Compare {
+        #[serde(default)]
+        #[schema(value_type = crate::edit::NamedValues)]
+        settings: BTreeMap<String, String>,
+    },
 }
 
 /// What a request does, or would do.
@@ -195,6 +226,16 @@ pub struct LinkPlan {
     /// Nothing is changed while there are any.
     pub waits_for: Vec<String>,
     pub is_done: bool,
+    /// How the two clusters differ. `effects` has the first differences.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub comparison: Option<SiteComparison>,
+    /// Which site accepts writes if a switch does not finish, and how to go on or back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub if_unfinished: Option<String>,
+    /// A rewind would also remove older records that the source lacks. The caller saves the records
+    /// from this offset on, and then asks to rewind from here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub save_from: Option<Offset>,
 }
 
 kind!(LinkList, "LinkList");

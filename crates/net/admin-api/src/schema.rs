@@ -28,6 +28,15 @@ pub struct RegistryResponse {
 
 kind!(RegistryResponse, "RegistryResponse");
 
+/// `GET /walrus/topics/TOPIC`, which only the registry of Walrus has.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TopicIds {
+    /// A link has copied records of the topic without their registry, so an id below this one may
+    /// be that of another registry.
+    pub foreign_below: i32,
+}
+
 /// By subject. The config of the registry has the empty name, and that of a context `:.NAME:`.
 pub type Subjects = BTreeMap<String, SubjectDefinition>;
 

@@ -6,7 +6,6 @@
 use walrus_admin_api::{definition::QuotaEntity, edit::Values, security::Rule};
 use walrus_config::{access, dynamic, group, topic};
 use walrus_playbook::parse::nearest;
-use walrus_security::{Change, Security};
 
 use crate::Configs;
 
@@ -56,10 +55,7 @@ pub(crate) fn subject_config(name: &str, value: &str) -> Result<Pair, String> {
 
 /// An ACL, or why the cluster would reject it.
 pub fn acl(given: Rule) -> Result<Rule, String> {
-    let rule = access::rule(given).map_err(|why| why.to_string())?;
-    // Some checks run only when a rule is added, so it is added to an empty state.
-    Security::default().apply(&Change::AddRule(rule.clone())).map_err(|why| why.to_string())?;
-    Ok(access::shown_rule(&rule))
+    Ok(access::shown_rule(&access::storable_rule(given)?))
 }
 
 /// The entity of a quota, or why the cluster would reject it.

@@ -186,7 +186,7 @@ codes! {
             means "a topic is a mirror at both sites, so neither accepts its records",
             remedy "`walrusctl link promote` at one site";
         LinkTwoWriters = "link_two_writers", "warning",
-            means "both sites accept the records of a topic",
+            means "both sites accept the records of a topic, or changes of schemas and access",
             remedy "`walrusctl link demote` at one site";
         LinkStale = "link_stale", "warning",
             means "the source may have removed tombstones before they were copied",
@@ -206,6 +206,16 @@ codes! {
             means "a group has had [other offsets](links.md#groups) here than at the source for \
                 30 s. The link does not overwrite them",
             remedy "reset or delete the group in the cluster whose offsets are wrong";
+        LinkSchemaConflict = "link_schema_conflict", "warning",
+            means "a link cannot copy a subject, or an id means different schemas at the two sites",
+            remedy "see [conflicts](second-site.md#conflicts)";
+        LinkWithoutSchemas = "link_without_schemas", "warning; a note if the source has another registry",
+            means "a link copies records with schema ids, but not their registry",
+            remedy "`walrusctl link alter --registry`, unless both sites use the same registry";
+        LinkStandby = "link_standby", "note",
+            means "this cluster has mirrors. The message says whether a failover would work, and \
+                what it would lose",
+            remedy "`walrusctl link compare` lists all differences";
         InvalidRecords = "invalid_records", "note",
             means "records have failed the [schema \
                 validation](schemas.md#validation-at-the-broker) of a topic in the last 10 s",
@@ -214,7 +224,7 @@ codes! {
             means "a link is paused",
             remedy "`walrusctl link resume`";
         LinkLeftOut = "link_left_out", "note",
-            means "a link leaves out a topic or a config",
+            means "a link leaves out a topic, a config, an ACL or a user",
             remedy "";
         NodeUnreachable = "node_unreachable", "warning",
             means "the node does not respond",

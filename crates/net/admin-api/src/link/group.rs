@@ -56,7 +56,8 @@ pub struct OffsetDifference {
     /// Missing if the group has no offset at the source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<Offset>,
-    /// `not_copied_yet`, `not_sent_yet`, `moved`, `conflict`, `after_cut`, `past_end` or `removed`.
+    /// `not_copied_yet`, `not_sent_yet`, `moved`, `conflict`, `after_cut`, `past_end`, `removed`
+    /// or `before_start`.
     pub cause: String,
 }
 
@@ -97,6 +98,7 @@ names! {
         AfterCut = "after_cut",
         PastEnd = "past_end",
         Removed = "removed",
+        BeforeStart = "before_start",
     }
 }
 
@@ -176,12 +178,16 @@ impl OffsetDifference {
             Some(DifferenceCause::AfterCut) => "the source has other records after the cut",
             Some(DifferenceCause::PastEnd) => "the offset is beyond the end of the source",
             Some(DifferenceCause::Removed) => "the offset was deleted or has expired",
+            Some(DifferenceCause::BeforeStart) => "the mirror begins after that offset",
             None => &self.cause,
         }
     }
 
     /// What a consumer of the group would get.
     pub fn effect(&self) -> String {
+        if self.cause == DifferenceCause::BeforeStart {
+            return "a start here follows auto.offset.reset, and misses records".to_owned();
+        }
         let Some(here) = self.here else {
             return "a start here follows auto.offset.reset".to_owned();
         };

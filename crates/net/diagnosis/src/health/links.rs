@@ -3,6 +3,7 @@
 use walrus_admin_api::{
     LastResort,
     finding::{Finding, FindingCode, critical, lasting, note, warning},
+    in_shell,
     link::{LinkPartition, LinkState},
 };
 
@@ -124,6 +125,70 @@ pub fn failing(link: &str, what: &str) -> Finding {
 
 pub fn left_out(link: &str, what: &str) -> Finding {
     note(FindingCode::LinkLeftOut, format!("link {link}"), format!("link {link} leaves out {what}"))
+}
+
+/// `topics` is a list. The schemas of a registry that `is_builtin` at the source fail with that site.
+pub fn without_schemas(link: &str, topics: &str, is_builtin: bool) -> Finding {
+    let what = format!(
+        "link {link} copies records with schema ids, but not their registry: the registry here \
+         cannot decode {topics}"
+    );
+    let subject = format!("registry of {link}");
+    let next =
+        format!("walrusctl link alter {link} --registry URL, with the registry of the source");
+    if is_builtin {
+        return warning(FindingCode::LinkWithoutSchemas, subject, what).next(next);
+    }
+    note(FindingCode::LinkWithoutSchemas, subject, what)
+        .next(format!("nothing, if the clients keep their registry; otherwise {next}"))
+}
+
+/// `ids` is a list.
+pub fn colliding_ids(link: &str, ids: &str) -> Finding {
+    let what = format!(
+        "these ids mean other schemas here than at the source of link {link}, so clients that ask \
+         this registry misread copied records: {ids}"
+    );
+    warning(FindingCode::LinkSchemaConflict, format!("schema ids of {link}"), what)
+        .next("let the consumers of the mirrors use the registry of the source")
+}
+
+pub fn schema_conflict(link: &str, subject: &str, why: &str) -> Finding {
+    let what = format!("link {link} cannot copy the subject {subject}: {why}");
+    warning(FindingCode::LinkSchemaConflict, format!("subject {subject}"), what)
+        .next(without_subject(link, subject))
+}
+
+/// The way out of a conflict.
+pub fn without_subject(link: &str, subject: &str) -> String {
+    let patterns = in_shell(&format!("*,!{subject}")).to_string();
+    format!("to go on without that subject: walrusctl link alter {link} --subjects {patterns}")
+}
+
+/// Both sites have the same role: both change schemas and access, or neither does.
+pub fn same_role(link: &str, are_active: bool) -> Finding {
+    let subject = format!("role of {link}");
+    if are_active {
+        let what =
+            format!("schemas and access are changed both here and at the source of link {link}");
+        return warning(FindingCode::LinkTwoWriters, subject, what)
+            .next("at the site that should be the standby: walrusctl link demote '*'");
+    }
+    let what =
+        format!("schemas and access can be changed neither here nor at the source of link {link}");
+    warning(FindingCode::LinkNoWriter, subject, what)
+        .next("at the site that should accept writes: walrusctl link promote '*'")
+}
+
+pub fn access_left_out(link: &str, sentences: &[String]) -> Option<Finding> {
+    let first = sentences.first()?;
+    let more = match sentences.len() - 1 {
+        0 => String::new(),
+        others => format!("; and {others} more"),
+    };
+    let what = format!("link {link} leaves out {first}{more}");
+    let finding = note(FindingCode::LinkLeftOut, format!("access of {link}"), what);
+    Some(finding.next(format!("walrusctl link compare {link}")))
 }
 
 pub fn group_at_both(link: &str, group: &str) -> Finding {

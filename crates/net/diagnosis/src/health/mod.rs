@@ -27,6 +27,7 @@ mod quorum;
 mod racks;
 pub mod reported;
 mod segments;
+pub mod standby;
 pub mod troubles;
 pub mod unproven;
 
