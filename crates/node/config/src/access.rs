@@ -1,6 +1,6 @@
 //! ACLs and quotas between the words of operators and the types of the metadata.
 
-use std::{fmt::Display, net::IpAddr, str::FromStr};
+use std::{collections::BTreeSet, fmt::Display, net::IpAddr, str::FromStr};
 
 use walrus_admin_api::{
     ApiError, Code,
@@ -9,6 +9,7 @@ use walrus_admin_api::{
     security::Rule,
 };
 use walrus_quotas::{Entity, Kind, Name, SetQuotas};
+use walrus_security::{ANYONE, Change, Security};
 use walrus_types::units;
 
 fn bad(why: impl Display) -> ApiError {
@@ -37,6 +38,56 @@ pub fn rule(given: Rule) -> Result<walrus_security::Rule, ApiError> {
         principal: given.principal,
         host: given.host,
     })
+}
+
+/// An ACL as the cluster would store it.
+///
+/// # Errors
+/// Why the cluster would reject it.
+pub fn storable_rule(given: Rule) -> Result<walrus_security::Rule, String> {
+    let rule = rule(given).map_err(|why| why.to_string())?;
+    // Some checks run only when a rule is added, so it is added to an empty state.
+    Security::default().apply(&Change::AddRule(rule.clone())).map_err(|why| why.to_string())?;
+    Ok(rule)
+}
+
+/// Those ACLs of a Kafka cluster that can be copied, and a sentence for each of the others.
+///
+/// If a denial has to be left out, so are the permissions of its principal. Otherwise that user
+/// would be allowed more here than in Kafka.
+pub fn rules_of_kafka(acls: Vec<Rule>) -> (BTreeSet<walrus_security::Rule>, Vec<String>) {
+    let mut with_lost_denial = BTreeSet::new();
+    for acl in &acls {
+        if acl.permission != "allow" && storable_rule(acl.clone()).is_err() {
+            with_lost_denial.insert(acl.principal.clone());
+        }
+    }
+    let mut rules = BTreeSet::new();
+    let mut left_out = Vec::new();
+    for acl in acls {
+        let would_allow_more = acl.permission == "allow"
+            && with_lost_denial.iter().any(|denied| overlap(denied, &acl.principal));
+        let checked = if would_allow_more {
+            Err("a denial for this principal is left out".to_owned())
+        } else {
+            storable_rule(acl.clone())
+        };
+        match checked {
+            Ok(rule) => {
+                rules.insert(rule);
+            }
+            Err(why) => left_out.push(format!(
+                "the ACL {} {} to {} {} {}: {why}",
+                acl.permission, acl.principal, acl.operation, acl.resource, acl.name
+            )),
+        }
+    }
+    (rules, left_out)
+}
+
+/// Whether a user can match both principals.
+fn overlap(principal: &str, other: &str) -> bool {
+    principal == other || principal == ANYONE || other == ANYONE
 }
 
 pub fn shown_rule(rule: &walrus_security::Rule) -> Rule {

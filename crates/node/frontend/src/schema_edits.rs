@@ -33,7 +33,8 @@ pub fn frozen(metadata: &Metadata) -> Option<String> {
     }
     let link = metadata.schema_link()?;
     Some(format!(
-        "link {link} copies the schemas until its last topic is promoted; change them at its source"
+        "link {link} copies the schemas until its last topic is promoted; change them at its source, \
+         or if that is down or demoted too, run here: walrusctl link promote {link}, or link failover"
     ))
 }
 

@@ -18,7 +18,7 @@ use walrus_wire::kafka_protocol::{
 use super::{
     Resource, loggers, permit, resource,
     show::{self, ConfigView, Synonym},
-    this_node, topic,
+    site, this_node, topic,
 };
 use crate::{
     Frontend,
@@ -45,6 +45,9 @@ pub(crate) fn begin(
             continue;
         }
         let shown = resource.and_then(|resource| {
+            if let Some(document) = site::asked_for(&resource, asked) {
+                return Ok(vec![site::shown(&frontend.broker.metadata(), &head.access, document)?]);
+            }
             permit(&head.access, &resource)?;
             shown(frontend, &resource, asked)
         });

@@ -14,6 +14,7 @@ pub(crate) mod node_configs;
 mod page;
 pub(super) mod resources;
 pub(crate) mod show;
+mod site;
 
 use std::sync::Arc;
 

@@ -329,6 +329,16 @@ pub(super) fn writer(metadata: &Metadata, topic: &Topic) -> ConfigView {
     }
 }
 
+/// One of the documents for the links of other clusters.
+pub(super) fn document(name: &'static str, json: String) -> ConfigView {
+    let doc = "What a link of another Walrus cluster needs to know about this one";
+    ConfigView {
+        value: Some(json),
+        synonyms: Vec::new(),
+        ..fixed_entry(name, KafkaKind::String, String::new(), doc)
+    }
+}
+
 fn fixed_entry(
     name: &'static str,
     kind: KafkaKind,
