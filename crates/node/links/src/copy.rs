@@ -285,12 +285,18 @@ impl Copying<'_> {
         self.worker.roll_with(&self.partition, PartitionStep::Outrank(source_epoch)).await
     }
 
-    /// Deletes the records that the source has deleted, unless the link keeps them.
-    async fn follow_log_start(&self, log_start: Offset) -> Result<(), Halt> {
+    /// Deletes the records that the source has deleted, unless the mirror keeps them.
+    async fn follow_log_start(&self, source_start: Offset) -> Result<(), Halt> {
         let Self { worker, partition, .. } = self;
-        if worker.source.settings.keeps || log_start <= worker.chain()?.log_start() {
+        if source_start <= worker.chain()?.log_start() || worker.keeps_retention()? {
             return Ok(());
         }
+        let topic = worker.topic()?;
+        let demotion = &topic.topic.linked().ok_or(Halt::Gone)?.demotion;
+        let at_demotion = demotion.source_starts.get(&worker.id.partition).copied();
+        let Some(log_start) = bounds::followed_start(source_start, at_demotion) else {
+            return Ok(());
+        };
         committed(partition, log_start, PATIENCE).await?;
         rolled(partition).await?;
         let prune = Prune { partition: worker.id, expected: partition.marks().epoch, log_start };
@@ -312,7 +318,7 @@ impl Copying<'_> {
         let out_of_range = OutOfRange {
             mirror: marks.log_start..marks.log_end,
             source_start,
-            keeps: worker.source.settings.keeps,
+            keeps: worker.keeps_retention()?,
             was_demoted: worker.topic()?.topic.linked().is_some_and(|linked| linked.was_demoted),
             was_complete,
         };

@@ -6,11 +6,14 @@
 //!                      watch ────── looks at the source after a promotion
 //!                      back ─────── sends the records of clients to the source
 //!                      forward ──── passes the batches of producers to the source
-//!  for a link          rounds ───── runs the next five at intervals
+//!  for a link          rounds ───── runs the following at intervals
 //!   on the controller  survey ───── compares the topics of both clusters
 //!                      topics ───── copies new topics, partitions and configs
 //!                      markers ──── notices that an upgraded source keeps markers
+//!                      role ─────── settles which site changes schemas and access
 //!                      schemas ──── copies the schema registry
+//!                      access ───── copies ACLs, quotas and users
+//!   on leaders         compaction ─ lets mirrors compact what their source compacts
 //!   on coordinators    groups ───── copies offsets and configs of groups, and decides who may join
 //! ```
 //!
@@ -19,15 +22,19 @@
 //!
 //! Read next: [`Links`] and [`run()`].
 
+pub mod access;
 mod back;
+mod compaction;
 mod copy;
 mod forward;
 pub mod groups;
 pub mod known_groups;
 mod markers;
 pub mod questions;
+pub mod role;
 mod rounds;
 mod run;
+pub mod schema_ids;
 pub mod schemas;
 pub mod source;
 pub mod state;

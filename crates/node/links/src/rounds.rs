@@ -1,5 +1,5 @@
-//! The task of a link on each node. It copies what is not records: topics, configs and schemas on
-//! the controller, and committed offsets on their coordinators.
+//! The task of a link on each node. It copies what is not records: topics, configs, schemas and
+//! access on the controller, and committed offsets on their coordinators.
 
 use std::{
     mem::take,
@@ -10,9 +10,10 @@ use std::{
 use tokio::time::{Instant, sleep};
 use walrus_broker::disk;
 use walrus_host::spawn_blocking;
+use walrus_metadata::link::SiteRole;
 
 use crate::{
-    groups, markers, schemas,
+    access, compaction, groups, markers, role, schemas,
     source::{Halt, Source},
     state::{Links, Round},
     survey::{Mismatched, survey},
@@ -32,13 +33,21 @@ struct Rounds<'a> {
     schemas_due: Instant,
     /// What the last round has found, in the order of the names.
     mismatched: Vec<Mismatched>,
+    /// The role that both sites had in the last round.
+    shared_role: Option<SiteRole>,
 }
 
 /// Runs until the task is aborted.
 pub(crate) async fn run(links: &Links, source: &Source) {
     let now = Instant::now();
-    let mut rounds =
-        Rounds { links, source, configs_due: now, schemas_due: now, mismatched: Vec::new() };
+    let mut rounds = Rounds {
+        links,
+        source,
+        configs_due: now,
+        schemas_due: now,
+        mismatched: Vec::new(),
+        shared_role: None,
+    };
     loop {
         check_disk(links).await;
         let mut round = links.rounds.lock().entry(source.name.clone()).or_default().clone();
@@ -64,46 +73,61 @@ impl Rounds<'_> {
     async fn copy(&mut self, round: &mut Round) -> Result<(), Halt> {
         // What an earlier round has found may be over, also if this round cannot reach the source.
         round.mismatched.clear();
-        if self.source.settings.is_paused {
+        round.shared_role = None;
+        let Self { links, source, .. } = *self;
+        let is_controller = links.broker.controller.is_controller();
+        if source.settings.is_paused || !is_controller {
             round.left_out.clear();
+            round.access_left_out.clear();
+            round.conflicts.clear();
+        }
+        if source.settings.is_paused {
             round.groups.pause();
             return Ok(());
         }
-        let of_controller = if self.links.broker.controller.is_controller() {
+        let mut of_controller = Ok(());
+        if is_controller {
             let of_topics = self.copy_topics(round).await;
-            let of_schemas = self.copy_schemas().await;
-            of_topics.and(of_schemas)
-        } else {
-            round.left_out.clear();
-            Ok(())
-        };
-        let of_groups = groups::copy_all(self.links, self.source).await;
-        of_controller.and(of_groups)
+            let of_access = access::copy(links, source).await;
+            let of_access = of_access.map(|left_out| round.access_left_out = left_out);
+            let of_schemas = self.copy_schemas(round).await;
+            of_controller = of_topics.and(of_access).and(of_schemas);
+        }
+        let of_compaction = compaction::allow(&links.broker, source).await;
+        let of_groups = groups::copy_all(links, source).await;
+        of_controller.and(of_groups).and(of_compaction)
     }
 
     async fn copy_topics(&mut self, round: &mut Round) -> Result<(), Halt> {
         let Self { links, source, .. } = *self;
         let before = take(&mut self.mismatched);
+        let shared_before = self.shared_role.take();
+        let metadata = links.broker.metadata();
         let contact = source.contact(&links.broker).await?;
         let found = survey(&links.broker, source, &contact).await?;
         round.mismatched = lasting(&found.mismatched, &before);
-        self.mismatched = found.mismatched;
+
+        let of_role = role::settle(links, source, &contact, &found, &metadata).await;
+        self.shared_role = of_role.clone().unwrap_or_default();
+        round.shared_role = self.shared_role.filter(|role| shared_before == Some(*role));
+        self.mismatched.clone_from(&found.mismatched);
 
         if Instant::now() < self.configs_due {
             // The list of the configs that are left out stays, because this copy reads none.
-            topics::copy(links, source, &contact, &found.mirrored, Scope::NewPartitions).await?;
-            return Ok(());
+            topics::copy(links, source, &contact, &found, Scope::NewPartitions).await?;
+        } else {
+            round.left_out =
+                topics::copy(links, source, &contact, &found, Scope::WithConfigs).await?;
+            self.configs_due = Instant::now() + CONFIGS_EVERY;
+            markers::trust(self.links, self.source).await?;
         }
-        round.left_out =
-            topics::copy(links, source, &contact, &found.mirrored, Scope::WithConfigs).await?;
-        self.configs_due = Instant::now() + CONFIGS_EVERY;
-        markers::trust(self.links, self.source).await
+        of_role.map(drop)
     }
 
-    async fn copy_schemas(&mut self) -> Result<(), Halt> {
+    async fn copy_schemas(&mut self, round: &mut Round) -> Result<(), Halt> {
         let began = Instant::now();
         if began >= self.schemas_due {
-            schemas::copy(self.links, self.source).await?;
+            round.conflicts = schemas::copy(self.links, self.source).await?;
             self.schemas_due = began + began.elapsed() * SCHEMAS_SPACING;
         }
         Ok(())

@@ -112,6 +112,7 @@ pub async fn run(links: Arc<Links>) {
         links.partitions.lock().retain(|id, _| orders.contains_key(&Subject::Partition(*id)));
         links.sources.lock().retain(|name, _| metadata.link(name).is_some());
         links.rounds.lock().retain(|name, _| metadata.link(name).is_some());
+        links.promotion_comparisons.lock().retain(|name, _| metadata.link(name).is_some());
         tasks.start_missing(&links, orders);
         drop(metadata);
 

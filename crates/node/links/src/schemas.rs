@@ -1,61 +1,123 @@
-//! Copies the schema registry of a link's source, with its ids. Nothing is deleted permanently,
-//! because mirrors may still have records with those ids.
+//! Copies the schema registry of a link's source, with its ids. `schemas/plan.rs` decides what
+//! changes here. No id is ever deleted, because mirrors may still have records with it.
 
-use std::path::Path;
+mod plan;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
 
 use serde::de::IgnoredAny;
 use tokio::time::Instant;
-use walrus_admin_api::{
-    finding::count,
-    schema::{self, Subjects},
-};
-use walrus_frontend::{
-    compilations,
-    schema_edits::{planned, subjects},
-};
+use walrus_admin_api::{event::Severity, schema::Subjects};
+use walrus_broker::node_events;
+use walrus_frontend::{compilations, schema_edits::subjects};
 use walrus_host::spawn_blocking;
-use walrus_link::settings::Settings;
-use walrus_metadata::schemas::{SchemaChange, Schemas};
-use walrus_registry::{Request, settings};
+use walrus_link::{report::Document, schemas::Summary, settings::Settings};
+use walrus_metadata::{link::SiteRole, schemas::DIVERGED};
+use walrus_registry::Request;
 use walrus_schema_client::Registry;
 
+use self::plan::CopyPlan;
 use crate::{
+    role,
     source::{Halt, Source},
     state::Links,
 };
 
-/// The changes that make the registry here equal to that of the source.
-struct CopyPlan {
-    changes: Vec<SchemaChange>,
-    /// Why the first version that has to be left out is rejected.
-    rejection: Option<String>,
+/// The subjects that cannot be copied, each with the reason.
+pub type Conflicts = BTreeMap<String, String>;
+
+/// Which subjects a link copies.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    All,
+    /// Those in which the standby keeps the ids that it gave out before a failover. The records
+    /// with these ids come here through `TOPIC.diverged`.
+    Diverged,
 }
 
-/// Returns when everything is here that the source had at this call. Calls that wait for the same
-/// copy share the next one.
-pub async fn copy(links: &Links, source: &Source) -> Result<(), Halt> {
+/// Returns when everything is here that the source had at this call, except for the conflicts.
+/// Calls that wait for the same copy share the next one.
+pub async fn copy(links: &Links, source: &Source) -> Result<Conflicts, Halt> {
     let called = Instant::now();
-    let broker = &links.broker;
-    if broker.metadata().schema_link() != Some(&source.name) {
-        return Ok(());
-    }
     let mut last_began = links.schemas_copied.lock().await;
+    let Some(scope) = scope(links, source) else { return Ok(Conflicts::new()) };
     if last_began.is_some_and(|began| began > called) {
-        return Ok(());
+        return Ok(links.schema_conflicts.lock().clone());
     }
     let began = Instant::now();
-    let ours = broker.metadata().schemas().clone();
-    let (known, ours) = spawn_blocking(move || (subjects(&ours), ours)).await.map_err(failed)?;
-    let theirs = connect(source).await?.all("", &known, |_, _| {}).await.map_err(failed)?;
-    let planned_copy = compilations::run(move || plan(ours, &known, theirs)).await;
-    let CopyPlan { changes, rejection } =
-        planned_copy.map_err(|why| Halt::Other(why.to_string()))?;
-    broker.change_schemas(changes).await.map_err(Halt::Other)?;
-    if let Some(why) = rejection {
-        return Err(Halt::Other(why));
+    let theirs = read(links, source, scope).await?;
+    let ours = links.broker.metadata().schemas().clone();
+    let wanted = source.settings.subjects.clone();
+    let planned = compilations::run(move || CopyPlan::of(ours, theirs, &wanted)).await;
+    let plan = planned.map_err(|why| Halt::Other(why.to_string()))?;
+    // After a failover, clients may have changed what the source has shown before it.
+    if self::scope(links, source) != Some(scope) {
+        return Ok(Conflicts::new());
     }
+    links.broker.change_schemas(plan.changes).await.map_err(Halt::Other)?;
+    for subject in plan.replaced {
+        let message = format!(
+            "link {} has replaced versions of subject {subject} by those of its source; their ids \
+             still resolve, in the subject {subject}{DIVERGED}",
+            source.name
+        );
+        node_events::add_own(&links.broker, Severity::Warn, message);
+    }
+    links.schema_conflicts.lock().clone_from(&plan.conflicts);
     *last_began = Some(began);
-    Ok(())
+    Ok(plan.conflicts)
+}
+
+fn scope(links: &Links, source: &Source) -> Option<Scope> {
+    source.settings.registry.as_ref()?;
+    match role::of(links, source) {
+        Some(SiteRole::Active) => Some(Scope::Diverged),
+        Some(SiteRole::HandingOver) => None,
+        Some(SiteRole::Standby) | None => {
+            (links.broker.metadata().schema_link() == Some(&source.name)).then_some(Scope::All)
+        }
+    }
+}
+
+/// Reads the subjects that may differ from those here.
+async fn read(links: &Links, source: &Source, scope: Scope) -> Result<Subjects, Halt> {
+    // The summary only saves requests, so a source that does not show one is read in full.
+    let summary = summary(links, source).await.ok().flatten();
+    if summary.is_none() && scope == Scope::Diverged {
+        return Ok(Subjects::new());
+    }
+    let state = links.broker.metadata().schemas().clone();
+    let has_summary = summary.is_some();
+    let summed = spawn_blocking(move || {
+        let known = if has_summary { Subjects::new() } else { subjects(&state) };
+        (Summary::of(&state), known)
+    });
+    let (ours, known) = summed.await.map_err(failed)?;
+    let is_wanted = |name: &String| {
+        let is_covered = summary
+            .as_ref()
+            .is_some_and(|theirs| theirs.0.contains_key(name) && ours.covers(theirs, name));
+        let is_in_scope = scope == Scope::All || name.ends_with(DIVERGED);
+        is_in_scope && !is_covered && (name.is_empty() || source.settings.subjects.matches(name))
+    };
+    // A registry does not list a subject that has only a config.
+    let mut names: BTreeSet<String> =
+        summary.iter().flat_map(|theirs| theirs.0.keys().cloned()).collect();
+    if scope == Scope::Diverged && !names.iter().any(is_wanted) {
+        return Ok(Subjects::new());
+    }
+    let registry = connect(source).await?;
+    names.extend(registry.scopes("").await.map_err(failed)?);
+    names.retain(is_wanted);
+    registry.subjects(names, &known, |_, _| {}).await.map_err(failed)
+}
+
+/// The summary of the registry that is built into the source, if that is Walrus.
+pub async fn summary(links: &Links, source: &Source) -> Result<Option<Summary>, Halt> {
+    source.contact(&links.broker).await?.document(Document::Schemas).await
 }
 
 /// Copies the schemas at once if a request names an id that the source has. A consumer of a mirror
@@ -68,19 +130,18 @@ pub async fn fetch(links: &Links, request: &Request) -> Result<(), String> {
         let registry = connect(&source).await?;
         let exists = registry.find::<IgnoredAny>(&path).await.map_err(failed)?.is_some();
         drop(registry);
-        if exists { copy(links, &source).await } else { Ok(()) }
+        if exists {
+            copy(links, &source).await?;
+        }
+        Ok::<(), Halt>(())
     };
     Box::pin(fetched).await.map_err(|why| format!("link {}: {why}", source.name))
 }
 
-/// A sentence for the plan of a link that gets a registry. Fails if that cannot be read.
-pub async fn effect(source: &Source) -> Result<String, Halt> {
-    let subjects =
-        connect(source).await?.get::<Vec<IgnoredAny>>("/subjects").await.map_err(failed)?.len();
-    Ok(format!(
-        "it copies the schemas of {}; none can be registered here until its last topic is promoted",
-        count(subjects, "subject")
-    ))
+/// The number of subjects in the registry of a link.
+pub async fn subject_count(source: &Source) -> Result<usize, Halt> {
+    let subjects = connect(source).await?.get::<Vec<IgnoredAny>>("/subjects").await;
+    Ok(subjects.map_err(failed)?.len())
 }
 
 async fn connect(source: &Source) -> Result<Registry, Halt> {
@@ -89,29 +150,6 @@ async fn connect(source: &Source) -> Result<Registry, Halt> {
         Registry::at(&registry.unwrap_or_default(), registry_config.as_deref().map(Path::new))
     };
     spawn_blocking(read).await.map_err(failed)?.map_err(failed)
-}
-
-/// Tries each edit on `state`, so that a version that is rejected does not hold up the others.
-fn plan(mut state: Schemas, known: &Subjects, mut theirs: Subjects) -> CopyPlan {
-    for subject in theirs.values_mut() {
-        subject.config.retain(|key, _| settings::is_known(key));
-    }
-    let mut plan = CopyPlan { changes: Vec::new(), rejection: None };
-    for edit in schema::edits(&theirs, known) {
-        let applied = planned(&state, &edit)
-            .and_then(|(changes, _)| Ok((state.changed(None, &changes)?, changes)));
-        match applied {
-            Ok((after, changes)) => {
-                state = after;
-                plan.changes.extend(changes);
-            }
-            Err(why) if plan.rejection.is_none() => {
-                plan.rejection = Some(format!("subject {} is not copied: {why}", edit.subject()));
-            }
-            Err(_) => {}
-        }
-    }
-    plan
 }
 
 fn failed(why: impl std::fmt::Display) -> Halt {

@@ -11,6 +11,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 use walrus_admin_api::{ApiError, Code};
 use walrus_broker::{
@@ -20,7 +21,11 @@ use walrus_broker::{
 use walrus_frontend::{Refusal, api::manage, groups::Unready};
 use walrus_host::spawn_blocking;
 use walrus_kafka_client::{Client, Limits, Located, Purpose, ResponseError, Session};
-use walrus_link::{settings::Settings, topics::SourceWriter};
+use walrus_link::{
+    report::{Document, LinkReport},
+    settings::Settings,
+    topics::SourceWriter,
+};
 use walrus_metadata::{
     Command, Feature, FeatureLevel, LinkChange, LinkRefusal, Topic, features,
     link::{Stop, WRITER_CONFIG},
@@ -253,6 +258,31 @@ impl Contact {
     pub async fn keeps_markers(&self) -> Result<bool, Halt> {
         let level = self.client.finalized_level(features::CONFIG).await?;
         Ok(level.is_some_and(|level| FeatureLevel(level).knows(Feature::KeptMarkers)))
+    }
+
+    /// Reads a document of the source. `None` if that is no Walrus cluster of feature level 5, which
+    /// would log the request as a denial.
+    pub async fn document<T>(&self, document: Document) -> Result<Option<T>, Halt>
+    where
+        T: DeserializeOwned + Send + 'static,
+    {
+        let level = self.client.finalized_level(features::CONFIG).await?;
+        if !level.is_some_and(|level| FeatureLevel(level).knows(Feature::SecondSite)) {
+            return Ok(None);
+        }
+        let config = document.config();
+        let unusable = |why: String| Halt::Other(format!("{config} of the source: {why}"));
+        let json = self.client.cluster_config(config).await?;
+        let json = json.ok_or_else(|| unusable("it is missing".to_owned()))?;
+        let parsed = spawn_blocking(move || serde_json::from_str(&json)).await;
+        let parsed = parsed.map_err(|why| unusable(why.to_string()))?;
+        parsed.map(Some).map_err(|why| unusable(why.to_string()))
+    }
+
+    /// The link of the source that copies from this cluster, if the source reports one.
+    pub async fn link_back(&self, broker: &Broker) -> Result<Option<LinkReport>, Halt> {
+        let reports = self.document(Document::Links).await?.unwrap_or_default();
+        Ok(LinkReport::back_to(&broker.identity.cluster.to_string(), reports))
     }
 
     /// Fails if the source is too old for the way back. Such a source takes plain records, and

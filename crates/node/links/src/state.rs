@@ -8,15 +8,17 @@ use std::{
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tracing::{info, warn};
+use walrus_admin_api::{finding::Finding, link::SiteComparison};
 use walrus_broker::{Broker, retries::Retries};
 use walrus_frontend::Frontend;
 use walrus_kafka_client::{Client, Located};
 use walrus_link::settings::Settings;
-use walrus_metadata::Metadata;
+use walrus_metadata::{Metadata, link::SiteRole};
 use walrus_types::{Offset, TimestampMs, TopicPartition};
 
 use crate::{
     known_groups::KnownGroups,
+    schemas::Conflicts,
     source::{Halt, Source},
     survey::Mismatched,
 };
@@ -44,6 +46,14 @@ pub struct Links {
     pub(crate) is_disk_short: AtomicBool,
     /// When the last whole copy of the schemas began. The lock is held during a copy.
     pub(crate) schemas_copied: tokio::sync::Mutex<Option<Instant>>,
+    /// What that copy has left out. Only one link has a registry.
+    pub(crate) schema_conflicts: Mutex<Conflicts>,
+    /// This lock is held during a copy of ACLs, quotas and users.
+    pub(crate) access_copied: tokio::sync::Mutex<()>,
+    /// By the name of the link. Only the controller has any.
+    pub reviews: Mutex<BTreeMap<String, Review>>,
+    /// By the name of the link: the comparison for the last plan of a promotion.
+    pub promotion_comparisons: Mutex<BTreeMap<String, RecentComparison>>,
     /// Of the partitions that cannot be copied.
     pub(crate) retries: Retries,
 }
@@ -57,7 +67,32 @@ pub struct Round {
     pub left_out: Vec<String>,
     /// The topics whose records may not reach both clusters. Only the controller has any.
     pub mismatched: Vec<Mismatched>,
+    /// The subjects that are not copied. Only the controller has any.
+    pub conflicts: Conflicts,
+    /// A sentence for each ACL, quota or user that does not follow. Only the controller has any.
+    pub access_left_out: Vec<String>,
+    /// The role that both sites have, if that has lasted. Only the controller has one.
+    pub shared_role: Option<SiteRole>,
     pub problem: Problem,
+}
+
+/// What the controller has last found when it looked at both clusters of a link as a whole.
+#[derive(Debug, Clone, Default)]
+pub struct Review {
+    /// It stays while the source does not respond, because a failover needs it then.
+    pub comparison: Option<SiteComparison>,
+    /// About schemas that the link does not copy.
+    pub of_schemas: Vec<Finding>,
+    /// About a failover.
+    pub of_standby: Option<Finding>,
+}
+
+/// A comparison of two sites for some topics.
+#[derive(Debug, Clone)]
+pub struct RecentComparison {
+    pub at: Instant,
+    pub topics: Vec<String>,
+    pub comparison: SiteComparison,
 }
 
 /// What has kept a task from working since its last success, if anything.
@@ -134,6 +169,10 @@ impl Links {
             group_locks: Default::default(),
             is_disk_short: AtomicBool::default(),
             schemas_copied: tokio::sync::Mutex::default(),
+            schema_conflicts: Mutex::default(),
+            access_copied: tokio::sync::Mutex::default(),
+            reviews: Mutex::default(),
+            promotion_comparisons: Mutex::default(),
             retries: Retries::default(),
         })
     }

@@ -1,6 +1,6 @@
 //! Compares the topics of the source with those here. `walrus_link::topics` judges each.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_broker::Broker;
 use walrus_kafka_client::{At, Topic};
@@ -24,6 +24,8 @@ pub struct Survey<'a> {
     pub mismatched: Vec<Mismatched>,
     /// The mirrored topics for which the source says that it accepts records of clients.
     pub writable: Vec<String>,
+    /// The topics that the source mirrors from this cluster.
+    pub mirrored_from_here: BTreeSet<String>,
 }
 
 /// A topic whose records may not reach both clusters.
@@ -53,6 +55,9 @@ pub async fn survey<'a>(
             writer: SourceWriter::of(writers.get(name).map(String::as_str), &cluster),
         };
         let judgement = judge(&metadata, &source.name, &source.settings.topics, theirs);
+        if theirs.writer == SourceWriter::LinkFromHere {
+            survey.mirrored_from_here.insert(name.clone());
+        }
         if judgement.is_mirrored {
             survey.mirrored.push(topic);
             if theirs.writer == SourceWriter::Clients {

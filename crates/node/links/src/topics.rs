@@ -10,13 +10,14 @@ use walrus_broker::{
 use walrus_config::topic::copied::{Copied, is_copied};
 use walrus_host::{random, spawn_blocking};
 use walrus_kafka_client::{At, Config};
-use walrus_link::settings::Settings;
+use walrus_link::roles::is_about_retention;
 use walrus_metadata::{LinkChange, NewMirror, NewTopic, Topic};
-use walrus_types::{Epoch, Offset, TopicId, limits::TOPIC_PARTITIONS_MAX};
+use walrus_types::{Epoch, Offset, TopicId, limits::TOPIC_PARTITIONS_MAX, planted};
 
 use crate::{
     source::{Contact, Halt, Source},
     state::Links,
+    survey::Survey,
 };
 
 /// The greatest number of sentences about configs that a link leaves out.
@@ -29,7 +30,7 @@ pub struct IsTopicRemoved(pub(crate) TopicId, pub(crate) u64);
 /// How much of a topic is copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scope {
-    /// A topic without new partitions is left alone, which needs no request.
+    /// Only new partitions are copied. A topic without any needs no request.
     NewPartitions,
     /// The configs are compared in any case.
     WithConfigs,
@@ -41,7 +42,7 @@ pub(crate) async fn copy(
     links: &Links,
     source: &Source,
     contact: &Contact,
-    mirrored: &[&walrus_kafka_client::Topic],
+    survey: &Survey<'_>,
     scope: Scope,
 ) -> Result<Vec<String>, Halt> {
     if links.broker.metadata().link(&source.name).is_some_and(|link| link.cluster.is_none()) {
@@ -49,8 +50,13 @@ pub(crate) async fn copy(
     }
     let mut left_out = Vec::new();
     let mut failure = None;
-    for theirs in mirrored {
+    for theirs in &survey.mirrored {
         let name = &theirs.name;
+        // During a planned switch each site is a mirror of the other, and one of them has older
+        // configs. The promotion copies the newer ones.
+        let is_switching =
+            survey.mirrored_from_here.contains(name) && !planted::is("switch-reverts-config");
+        let scope = if is_switching { Scope::NewPartitions } else { scope };
         match copy_one(links, source, contact, theirs, scope).await {
             Ok(rejected) => {
                 left_out.extend(rejected.iter().map(|why| format!("a config of {name}: {why}")));
@@ -84,8 +90,10 @@ pub async fn copy_one(
         return Ok(Vec::new());
     }
     let Copied { configs, refused, is_of_walrus } = configs(contact, &theirs.name).await?;
-    if let Some(ours) = &ours {
-        let changes = config_changes(ours, &configs, &source.settings);
+    if let Some(ours) = &ours
+        && scope == Scope::WithConfigs
+    {
+        let changes = config_changes(ours, &configs, source.settings.keeps);
         if !changes.is_empty() {
             source.propose(broker, LinkChange::Configs(ours.id, changes)).await?;
         }
@@ -120,12 +128,14 @@ pub async fn copy_one(
 fn config_changes(
     ours: &Topic,
     theirs: &BTreeMap<String, String>,
-    settings: &Settings,
+    link_keeps: bool,
 ) -> Vec<(String, Option<String>)> {
+    let topic_keeps = ours.linked().is_some_and(|linked| linked.demotion.keeps_retention);
     let only_ours = ours.configs().keys().filter(|name| !theirs.contains_key(*name));
     let mut changes = Vec::new();
     for name in theirs.keys().chain(only_ours) {
-        let is_decided_here = settings.keeps && name.starts_with("retention.");
+        let is_decided_here = (link_keeps && name.starts_with("retention."))
+            || (topic_keeps && is_about_retention(name));
         if is_copied(name) && !is_decided_here && ours.configs().get(name) != theirs.get(name) {
             changes.push((name.clone(), theirs.get(name).cloned()));
         }

@@ -53,6 +53,11 @@ impl Worker {
         Ok(self.links.broker.metadata().partition(self.id).cloned().ok_or(Unavailable::Unknown)?)
     }
 
+    /// Whether the mirror deletes records by a retention of its own.
+    pub(crate) fn keeps_retention(&self) -> Result<bool, Halt> {
+        Ok(self.links.broker.metadata().keeps_retention(&self.topic()?.topic))
+    }
+
     /// The loaded partition, if this node holds its lease and has caught up with a skip or rewind.
     pub(crate) async fn partition(&self) -> Result<Arc<Partition>, Halt> {
         let partition = self.links.broker.leased(&self.topic()?, self.id.partition.0).await?;

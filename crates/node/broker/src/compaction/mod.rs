@@ -193,7 +193,8 @@ async fn compact(
     {
         return Ok(None);
     }
-    let limit = limit(broker, &topic, chain).min(broker.unsent_from(&topic, id));
+    let of_link = broker.unsent_from(&topic, id).min(partition.compactable_end());
+    let limit = limit(broker, &topic, chain).min(of_link);
     let policy = policy(&topic.config, &metadata);
     let Some(plan) = Plan::due(chain, policy, last_stable.min(limit), now) else {
         let is_held = Plan::due(chain, policy, limit, now).is_some();

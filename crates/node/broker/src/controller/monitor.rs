@@ -11,7 +11,7 @@ use walrus_controller::retention::{
     clock::{Change, Pause},
 };
 use walrus_host::spawn_blocking;
-use walrus_metadata::{Chain, Command, Metadata, Prune, Reply, Sealed, SegmentKey, Topic, link};
+use walrus_metadata::{Chain, Command, Prune, Reply, Sealed, SegmentKey};
 use walrus_replication::RollReason;
 use walrus_types::{
     TimestampMs, TopicPartition, limits,
@@ -58,7 +58,7 @@ async fn look(broker: &Arc<Broker>) {
     let is_held =
         metadata.is_read_only() || hold_until.is_some_and(|until| broker.clock.now() < until);
     for topic in metadata.topics() {
-        if is_held || follows_source(&metadata, topic) {
+        if is_held || metadata.follows_deletions(topic) {
             continue;
         }
         let view = TopicView {
@@ -106,14 +106,6 @@ async fn look(broker: &Arc<Broker>) {
     if let Ok(freed_bytes) = looked.await {
         broker.gc.note(look, freed_bytes, broker.clock.uptime());
     }
-}
-
-/// Whether the topic is a mirror that takes its log start offsets from its source.
-fn follows_source(metadata: &Metadata, topic: &Topic) -> bool {
-    topic
-        .mirrored_by()
-        .and_then(|name| metadata.link(name))
-        .is_some_and(|link| !link.settings.contains_key(link::KEEP))
 }
 
 /// Checks the wall clock, and reports when time-based retention pauses or resumes.

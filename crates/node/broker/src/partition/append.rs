@@ -91,6 +91,8 @@ pub(super) struct Core {
     pub(super) written: u64,
     /// See [`Partition::set_sent_back`].
     pub(super) sent_back: Offset,
+    /// See [`Partition::allow_compaction`].
+    pub(super) compactable_end: Offset,
     /// Set once; every later append fails with it.
     pub(super) closed: Option<AppendFailure>,
 }
@@ -174,6 +176,7 @@ impl Partition {
             unsequenced_at: None,
             written: 0,
             sent_back: Offset::ZERO,
+            compactable_end: Offset::ZERO,
             closed: None,
         };
         let partition = Arc::new(Self {

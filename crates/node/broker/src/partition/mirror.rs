@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use walrus_metadata::{Chain, Metadata};
 use walrus_replication::{AppendFailure, WrittenBy};
-use walrus_types::Offset;
+use walrus_types::{Offset, planted};
 
 use super::{append::Partition, outcome::Prepared};
 
@@ -37,6 +37,19 @@ impl Partition {
         self.store(&mut core, batch, base)?;
         self.roll_if_due(&mut core, now);
         Ok(())
+    }
+
+    /// The source has confirmed its compaction configs after the mirror had the records before `end`.
+    pub fn allow_compaction(&self, end: Offset) {
+        self.core.lock().compactable_end = end;
+    }
+
+    /// The first offset that compaction leaves alone, because the source may keep those records.
+    pub fn compactable_end(&self) -> Offset {
+        let core = self.core.lock();
+        let is_held =
+            core.leader.written_by() == WrittenBy::Link && !planted::is("mirror-compacts-early");
+        if is_held { core.compactable_end } else { Offset(i64::MAX) }
     }
 
     /// The source of a reversed topic has all records before this offset.

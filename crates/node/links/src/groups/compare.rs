@@ -181,9 +181,26 @@ impl Pair<'_> {
         let mut partitions = Vec::new();
         for (id, sides) in sides_by_id {
             let decision = groups::decide(&sides, known.and_then(|known| known.seen.get(&id)));
-            partitions.push(Compared { id, sides, decision });
+            let is_before_start = self.is_before_start(id, &sides).await == Some(true);
+            partitions.push(Compared { id, sides, decision, is_before_start });
         }
         partitions
+    }
+
+    /// See [`Compared::is_before_start`]. `None` if there is no reason to ask the source, or if it
+    /// does not answer.
+    async fn is_before_start(&self, id: TopicPartition, sides: &Sides) -> Option<bool> {
+        let metadata = &self.group.metadata;
+        let topic = self.topic(id)?;
+        let start = metadata.partition(id)?.log_start();
+        // Any other mirror lacks only what its source has deleted too.
+        let may_be_partial = metadata.keeps_retention(topic)
+            || metadata.link(self.group.link)?.settings.contains_key("from");
+        if !sides.is_mirror || !may_be_partial || sides.source? >= start {
+            return None;
+        }
+        let source_start = self.contact.client.offset(&topic.name, id.partition.0, At::Beginning);
+        Some(source_start.await.ok()? < start)
     }
 
     fn topic(&self, id: TopicPartition) -> Option<&Topic> {

@@ -85,7 +85,7 @@ pub async fn copy_last_configs(links: &Links, source: &Source, names: &[&str]) -
 }
 
 fn follows_source(group: &Group<'_>, partitions: &[Compared]) -> bool {
-    let is_led_by_source = |Compared { id, sides, decision }: &Compared| {
+    let is_led_by_source = |Compared { id, sides, decision, .. }: &Compared| {
         let linked = group.metadata.topic(id.topic).and_then(|topic| topic.linked());
         let is_handed_over = linked.is_some_and(|linked| {
             !linked.was_demoted || sides.now.0.saturating_sub(linked.since.0) > HANDOVER_MS

@@ -19,6 +19,8 @@ pub(super) struct Compared {
     pub id: TopicPartition,
     pub sides: Sides,
     pub decision: Decision,
+    /// Whether the source still has the next record of the group, and the mirror begins after it.
+    pub is_before_start: bool,
 }
 
 /// A group whose comparison has succeeded.
@@ -134,15 +136,16 @@ impl Outcome<'_> {
     /// All differences. Those that need an operator come first.
     fn differences(&self) -> Vec<OffsetDifference> {
         let mut differences = Vec::new();
-        for Compared { id, decision, .. } in self.partitions {
-            let Some(cause) = decision.cause else { continue };
+        for Compared { id, decision, is_before_start, .. } in self.partitions {
+            let before_start = is_before_start.then_some(DifferenceCause::BeforeStart);
+            let Some(cause) = decision.cause.map(named).or(before_start) else { continue };
             let Some(topic) = self.group.metadata.topic(id.topic) else { continue };
             differences.push(OffsetDifference {
                 topic: topic.name.to_string(),
                 partition: id.partition.0,
                 here: decision.seen.here(),
                 source: decision.seen.source(),
-                cause: named(cause).into(),
+                cause: cause.into(),
             });
         }
         differences.sort_by_key(|difference| !difference.needs_operator());
