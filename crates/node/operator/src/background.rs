@@ -31,5 +31,6 @@ pub fn start(operator: &Arc<Operator>) {
     tasks.spawn("segments of lost disks", crate::cuts::disks::run(Arc::clone(operator)));
     tasks.spawn("lost records", crate::lost_records::run(Arc::clone(operator)));
     tasks.spawn("links", walrus_links::run(Arc::clone(&operator.links)));
+    tasks.spawn("reviews of links", crate::links::review::run(Arc::clone(operator)));
     tasks.spawn("events", events::run(Arc::clone(operator)));
 }

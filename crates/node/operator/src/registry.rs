@@ -2,13 +2,18 @@
 
 use std::{sync::Arc, time::Duration};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::time::timeout;
+use walrus_admin_api::schema::TopicIds;
 use walrus_frontend::{
     compilations::{self, NotCompiled},
     schema_edits::frozen,
 };
-use walrus_metadata::{Command, Feature, Metadata, Reply, schemas::SchemaRefusal};
+use walrus_metadata::{
+    Command, Feature, Metadata, Reply,
+    link::REGISTRY,
+    schemas::{RANGED_ID_MIN, SchemaRefusal},
+};
 use walrus_raft::ProposeError;
 use walrus_registry::{Code, Error, Outcome, Registry, Request, Rights};
 
@@ -69,6 +74,9 @@ async fn answer(
     rights: SharedRights,
 ) -> Result<Response, Error> {
     let metadata = operator.broker.metadata();
+    if let Some(topic) = request.topic() {
+        return Ok(Response::json(json!(ids_of_topic(&metadata, topic))));
+    }
     let has_contexts = metadata.schemas().last_ids().iter().any(|(context, _)| !context.is_empty());
     let mut without_quorum = None;
     if request.is_by_id()
@@ -87,6 +95,13 @@ async fn answer(
         Err(why) if why.code == Code::Unavailable => without_quorum.ok_or(why),
         response => response,
     }
+}
+
+fn ids_of_topic(metadata: &Metadata, topic: &str) -> TopicIds {
+    let linked = metadata.topic_named(topic).and_then(|topic| topic.linked());
+    let link = linked.and_then(|linked| metadata.link(&linked.link));
+    let has_foreign_ids = link.is_some_and(|link| !link.settings.contains_key(REGISTRY));
+    TopicIds { foreign_below: if has_foreign_ids { RANGED_ID_MIN } else { 0 } }
 }
 
 /// Answers from the current metadata. A change is decided again if another one came first.

@@ -59,7 +59,7 @@ pub(crate) async fn link(
     let action = LinkAction::Create {
         settings: settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
     };
-    let request = LinkRequest { link: name.into(), action, topics: Vec::new(), dry_run: false };
+    let request = LinkRequest::new(name.into(), action, Vec::new());
     cluster.admin()?.send::<LinkPlan>("/v1/links", &request).await?;
     let created = async {
         while cluster.kafka.topic(&topic.name).await.is_err() {

@@ -4,9 +4,13 @@ use std::{collections::BTreeMap, time::Duration};
 
 use walrus_admin_api::{
     finding::count,
-    link::{LinkGroup, LinkPartition, LinkPlan, LinkState, LinkStatus, LinkTopic, WorksAt},
+    link::{
+        LinkGroup, LinkPartition, LinkPlan, LinkState, LinkStatus, LinkTopic, SiteComparison,
+        WorksAt,
+    },
     topic::listed,
 };
+use walrus_link::{access::Copied, settings::Settings};
 use walrus_types::time::{Utc, short_span};
 
 /// Whether a partition can be promoted.
@@ -31,7 +35,6 @@ pub(super) fn promote(
     plan: &mut LinkPlan,
 ) -> Result<(), String> {
     let name = &topic.sum.topic;
-    plan.effects.push(verification(&link.link, topic)?);
     for partition in mirrors(topic) {
         let index = partition.partition;
         match readiness(partition, quiet_ms) {
@@ -48,10 +51,25 @@ pub(super) fn promote(
     Ok(())
 }
 
-/// A sentence about the last comparison with the source. It is an error if the topics differed.
-fn verification(link: &str, topic: &LinkTopic) -> Result<String, String> {
+/// A sentence about the last comparison of records. It is an error if the topics differed.
+pub(super) fn verification(
+    link: &str,
+    topic: &LinkTopic,
+    sites: &SiteComparison,
+) -> Result<String, String> {
     let name = &topic.sum.topic;
+    let mut partial = sites.differences.iter().filter(|found| found.is_missing_history());
+    let is_partial = partial.any(|found| found.topic.as_ref() == Some(name));
+    // A comparison that is cut short or has failed may hide that the copy is partial.
+    let is_whole = sites.total == sites.differences.len() as u64 && sites.at_ms.0 > 0;
     match topic.verified_at_ms.zip(topic.is_equal) {
+        Some((at, true)) if is_partial => Ok(format!(
+            "{name} is a partial copy; the records that it has matched its source at {}",
+            Utc::from(at)
+        )),
+        Some((at, true)) if !is_whole => {
+            Ok(format!("the records that {name} has matched its source at {}", Utc::from(at)))
+        }
         Some((at, true)) => Ok(format!("{name} was equal to its source at {}", Utc::from(at))),
         Some((_, false)) => {
             Err(format!("walrusctl link verify has found that {name} differs from its source"))
@@ -151,6 +169,15 @@ fn loss(name: &str, partition: &LinkPartition) -> String {
         "{name} ends at offset {end}: it lacks {offsets} that the source is known to have, and \
          what was written in the last {time}"
     )
+}
+
+/// What moves with the role of a link, as the subject of a sentence.
+pub(super) fn shared(settings: &Settings) -> &'static str {
+    match (settings.registry.is_some(), settings.access != Copied::default()) {
+        (true, true) => "schemas and access",
+        (true, false) => "schemas",
+        (false, _) => "ACLs, quotas and users",
+    }
 }
 
 /// The partitions that the link still writes.

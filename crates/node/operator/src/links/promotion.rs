@@ -1,35 +1,64 @@
-//! The checks and the last copies before a promotion.
+//! The plans of a promotion and a failover, and the last copies before a promotion.
 
-use walrus_admin_api::{ApiError, LastResort, topic::listed};
+use std::time::Duration;
+
+use tokio::time::Instant;
+use walrus_admin_api::{
+    ApiError, LastResort,
+    finding::FindingCode,
+    link::{LinkStatus, SiteComparison},
+    topic::listed,
+};
+use walrus_diagnosis::health::links::without_subject;
+use walrus_link::schemas::topic_of;
 use walrus_links::{
-    schemas,
+    access, schemas,
     source::{Halt, Source},
+    state::RecentComparison,
     survey::{Survey, survey},
     topics::{self, Scope},
 };
-use walrus_metadata::Topic;
+use walrus_metadata::{Topic, link::SiteRole};
+use walrus_types::time::Utc;
 
 use super::{groups, mismatches, plans, requests::Planner};
 use crate::refusals::refusal;
 
+/// A promotion asks for its plan several times while no site accepts writes. The plans of this time
+/// share one comparison.
+const COMPARISON_LASTS: Duration = Duration::from_secs(5);
+
 impl Planner<'_> {
     pub(super) async fn promote(&mut self, source: &Source, quiet_ms: u64) -> Result<(), ApiError> {
-        let topics = self.topics()?;
-        if !self.request.dry_run {
-            self.copy_last_changes(source, &topics).await;
-        }
-        let mut status = self.status().await?;
-        for topic in &status.topics {
-            let planned =
-                plans::promote(&status, topic, &self.request.topics, quiet_ms, &mut self.plan);
-            if let Err(why) = planned {
-                let fail_over = LastResort::link_failover("to take a mirror as it is", "TOPIC");
-                return Err(refusal(why).hint("walrusctl link status").with_last_resort(fail_over));
-            }
-        }
         if let Err(why) = self.describe_strays(source).await {
             self.plan.waits_for.push(format!("the list of the topics of the source: {why}"));
         }
+        let mut planned = self.plan_promotion(source, quiet_ms).await;
+        if let Err(why) = &mut planned
+            && let Some(advice) = &self.plan.if_unfinished
+        {
+            why.message = format!("{}; {advice}", why.message);
+        }
+        planned
+    }
+
+    async fn plan_promotion(&mut self, source: &Source, quiet_ms: u64) -> Result<(), ApiError> {
+        let topics = self.topics()?;
+        if !self.request.dry_run {
+            self.copy_last_changes(source, &topics).await?;
+        }
+        let mut status = self.status().await?;
+        let comparison = self.recent_comparison(source, &status).await;
+        for topic in &status.topics {
+            self.add_effect(
+                plans::verification(&status.link, topic, &comparison).map_err(not_promoted)?,
+            );
+            plans::promote(&status, topic, &self.request.topics, quiet_ms, &mut self.plan)
+                .map_err(not_promoted)?;
+        }
+        self.add_comparison(comparison);
+        self.describe_schemas(&status);
+        self.describe_role(source);
         let begins = !self.request.dry_run && self.plan.waits_for.is_empty();
         if begins {
             groups::copy_offsets(self.operator, &source.name, &mut self.plan).await;
@@ -43,12 +72,94 @@ impl Planner<'_> {
         Ok(())
     }
 
+    /// A failover must not wait for its source, so its plan has the controller's last comparison.
+    pub(super) async fn fail_over(&mut self, source: &Source) -> Result<(), ApiError> {
+        let status = self.status().await?;
+        plans::failover(&status, &mut self.plan);
+        if let Some(comparison) = status.comparison.clone() {
+            if comparison.total > 0 {
+                self.add_effect(format!(
+                    "the sites were last compared at {}",
+                    Utc::from(comparison.at_ms)
+                ));
+            }
+            self.add_comparison(comparison);
+        } else {
+            self.add_effect(
+                "what else this site lacks is not known: the controller has not compared the sites",
+            );
+        }
+        self.describe_schemas(&status);
+        self.describe_role(source);
+        self.describe_groups(&status);
+        Ok(())
+    }
+
+    async fn recent_comparison(&self, source: &Source, status: &LinkStatus) -> SiteComparison {
+        let recent = &self.operator.links.promotion_comparisons;
+        let known = recent.lock().get(&source.name).cloned();
+        if let Some(known) = known
+            && known.at.elapsed() < COMPARISON_LASTS
+            && known.topics == self.request.topics
+        {
+            return known.comparison;
+        }
+        let comparison = self.compared(source, status).await.unwrap_or_else(|why| SiteComparison {
+            not_compared: vec![format!("anything: {why}")],
+            ..SiteComparison::default()
+        });
+        let topics = self.request.topics.clone();
+        let known = RecentComparison { at: Instant::now(), topics, comparison: comparison.clone() };
+        recent.lock().insert(source.name.clone(), known);
+        comparison
+    }
+
+    fn describe_schemas(&mut self, status: &LinkStatus) {
+        let codes = [FindingCode::LinkSchemaConflict, FindingCode::LinkWithoutSchemas];
+        for finding in &status.findings {
+            if finding.known_code().is_some_and(|code| codes.contains(&code)) {
+                self.add_effect(finding.message.clone());
+            }
+        }
+    }
+
+    /// Says whether schemas and access move with the topics of the request.
+    fn describe_role(&mut self, source: &Source) {
+        let role = self.metadata.link(&source.name).and_then(|link| link.role);
+        if !source.settings.has_role() || role == Some(SiteRole::Active) {
+            return;
+        }
+        let mut remaining = Vec::new();
+        for (topic, _) in self.metadata.topics_of_link(&source.name) {
+            let name = topic.name.to_string();
+            if topic.mirrored_by().is_some() && !self.request.topics.contains(&name) {
+                remaining.push(name);
+            }
+        }
+        let shared = plans::shared(&source.settings);
+        if remaining.is_empty() {
+            self.plan.changes.push(format!("{shared}: changed here from now on"));
+        } else {
+            let remaining = listed(remaining.into_iter(), "");
+            self.add_effect(format!(
+                "{shared} cannot be changed here until {remaining} are promoted too"
+            ));
+        }
+    }
+
     /// Names the topics of the source that a pattern may seem to promote, but that are no mirrors,
     /// and those for which it still accepts records.
     async fn describe_strays(&mut self, source: &Source) -> Result<(), Halt> {
         let contact = source.contact(&self.operator.broker).await?;
-        let Survey { mirrored, mut mismatched, mut writable } =
+        let Survey { mirrored, mut mismatched, mut writable, mirrored_from_here } =
             survey(&self.operator.broker, source, &contact).await?;
+        if self.request.topics.iter().any(|name| mirrored_from_here.contains(name)) {
+            self.plan.if_unfinished = Some(
+                "no site accepts writes now: to go on, repeat this command; to go back, run the \
+                 same command at the other site"
+                    .to_owned(),
+            );
+        }
         mismatched.retain(|found| !found.mismatch.is_part_of_switch());
         self.plan.effects.extend(mismatches::effects(&source.name, &mismatched));
 
@@ -72,9 +183,18 @@ impl Planner<'_> {
         Ok(())
     }
 
-    /// Copies the configs, partitions and schemas that the source has got since the last round,
-    /// because no round copies them after the promotion. The promotion waits for whatever fails.
-    async fn copy_last_changes(&mut self, source: &Source, topics: &[&Topic]) {
+    /// Copies the configs, partitions, schemas and access that the source has got since the last
+    /// round, because no round copies them after the promotion. The promotion waits for whatever
+    /// fails.
+    ///
+    /// # Errors
+    /// The subject of a promoted topic has a conflict.
+    async fn copy_last_changes(
+        &mut self,
+        source: &Source,
+        topics: &[&Topic],
+    ) -> Result<(), ApiError> {
+        let links = &self.operator.links;
         for ours in topics {
             if ours.mirrored_by() != Some(&source.name) {
                 continue;
@@ -83,16 +203,42 @@ impl Planner<'_> {
                 self.plan.waits_for.push(format!("the configs of {}: {why}", ours.name));
             }
         }
-        if let Err(why) = schemas::copy(&self.operator.links, source).await {
+        if let Err(why) = access::copy(links, source).await {
             self.plan.waits_for.push(why.to_string());
         }
+        let conflicts = match schemas::copy(links, source).await {
+            Ok(conflicts) => conflicts,
+            Err(why) => {
+                self.plan.waits_for.push(why.to_string());
+                return Ok(());
+            }
+        };
+        for (subject, why) in conflicts {
+            if let Some(topic) = topic_of(&subject)
+                && topics.iter().any(|promoted| *promoted.name == *topic)
+            {
+                let what = format!(
+                    "{topic} is not promoted, because the subject {subject} is not copied: {why}"
+                );
+                let way_out = without_subject(&source.name, &subject);
+                return Err(refusal(what).hint(format!("name only the other topics, or {way_out}")));
+            }
+        }
+        Ok(())
     }
 
     async fn copy_topic(&self, source: &Source, ours: &Topic) -> Result<(), Halt> {
         let contact = source.contact(&self.operator.broker).await?;
         let theirs = contact.topic(ours)?;
-        topics::copy_one(&self.operator.links, source, &contact, theirs, Scope::WithConfigs)
-            .await?;
+        // A site that takes its demotion back has newer configs than its standby.
+        let owns_configs = ours.linked().is_some_and(|linked| linked.demotion.owns_configs);
+        let scope = if owns_configs { Scope::NewPartitions } else { Scope::WithConfigs };
+        topics::copy_one(&self.operator.links, source, &contact, theirs, scope).await?;
         Ok(())
     }
+}
+
+fn not_promoted(why: String) -> ApiError {
+    let fail_over = LastResort::link_failover("to take a mirror as it is", "TOPIC");
+    refusal(why).hint("walrusctl link status").with_last_resort(fail_over)
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use walrus_admin_api::{
     ApiError, Code,
     finding::count,
-    link::{LinkAction, LinkPlan, LinkRequest, LinkStatus},
+    link::{Compared, LinkAction, LinkPlan, LinkRequest, LinkStatus, SiteComparison},
     topic::listed,
 };
 use walrus_frontend::{api::manage, plan_lines::differences};
@@ -13,17 +13,22 @@ use walrus_host::random;
 use walrus_kafka_client::{At, Client, Limits};
 use walrus_link::settings::{self, Settings};
 use walrus_links::{
-    schemas,
+    access, schemas,
     source::{Halt, Source},
     survey::{Survey, survey},
 };
 use walrus_metadata::{
     Chain, Command, Feature, LinkChange, Metadata, Topic, TopicStep,
-    link::{REGISTRY, Stage},
+    link::{ACCESS, REGISTRY, SiteRole, Stage},
+    security::Change,
 };
 use walrus_types::{Offset, limits::CHANGES_PER_COMMAND_MAX};
 
-use super::{groups, mismatches, plans, release, status};
+use super::{
+    comparison::{self, Scope},
+    groups, mismatches, release, status,
+    uncopied_schemas::{self, Samples},
+};
 use crate::{
     Operator,
     refusals::{refusal, refused},
@@ -34,6 +39,9 @@ type Values = BTreeMap<String, String>;
 
 /// A change of these settings may change which topics a link mirrors.
 const SELECTING_SETTINGS: [&str; 3] = ["source", "source-config", "topics"];
+
+/// The greatest number of differences between the sites that a plan names.
+const DIFFERENCES_MAX: usize = 20;
 
 /// Checks one request, and writes its plan meanwhile.
 pub(super) struct Planner<'a> {
@@ -68,9 +76,7 @@ pub(crate) fn checked(given: &Values) -> Result<Values, ApiError> {
 pub async fn change(operator: &Operator, request: &LinkRequest) -> Result<LinkPlan, ApiError> {
     let metadata = operator.current_metadata().await?;
     if !metadata.features().allows(Feature::Links) {
-        let what = format!("links need feature level {}", Feature::Links.since());
-        return Err(ApiError::new(Code::OlderNodes, what)
-            .hint("finish the upgrade first: walrusctl cluster features"));
+        return Err(needs_upgrade(format!("links need feature level {}", Feature::Links.since())));
     }
     if request.topics.len() > CHANGES_PER_COMMAND_MAX {
         return Err(refusal(format!(
@@ -80,8 +86,14 @@ pub async fn change(operator: &Operator, request: &LinkRequest) -> Result<LinkPl
     if let LinkAction::Release { groups } = &request.action {
         return Box::pin(release::run(operator, &metadata, request, groups)).await;
     }
+    if let LinkAction::Compare { settings } = &request.action {
+        let plan = LinkPlan::default();
+        let planner = Planner { operator, metadata: &metadata, request, plan };
+        return Box::pin(planner.compare(settings)).await;
+    }
     let is_repeated = |topic: &String| is_as_asked(&metadata, request, topic);
-    if !request.topics.is_empty() && request.topics.iter().all(is_repeated) {
+    let is_done = !request.topics.is_empty() && request.topics.iter().all(is_repeated);
+    if is_done && !may_move_role(&metadata, request) {
         let effects = vec![
             "nothing changes, because all these topics are already in the \
              requested state"
@@ -93,6 +105,9 @@ pub async fn change(operator: &Operator, request: &LinkRequest) -> Result<LinkPl
     let change = Box::pin(planner.change()).await?;
     let command = Command::Link(request.link.clone(), Box::new(change));
     let mut plan = planner.plan;
+    if command.needs() > metadata.features().level() {
+        return Err(needs_upgrade(format!("this needs feature level {}", command.needs())));
+    }
     // The command is tried on a copy, so that a dry run meets the refusals of the metadata too.
     let reply = Metadata::clone(&metadata).apply(metadata.applied() + 1, &command);
     manage::accepted(reply).map_err(refused)?;
@@ -107,14 +122,37 @@ pub async fn change(operator: &Operator, request: &LinkRequest) -> Result<LinkPl
     Ok(plan)
 }
 
+fn needs_upgrade(what: String) -> ApiError {
+    ApiError::new(Code::OlderNodes, what)
+        .hint("finish the upgrade first: walrusctl cluster features")
+}
+
+/// Whether a request whose topics are as it asks may still give the link another role.
+fn may_move_role(metadata: &Metadata, request: &LinkRequest) -> bool {
+    let Some(link) = metadata.link(&request.link) else { return false };
+    let Some(role) = link.role.filter(|_| Settings::of(&link.settings).has_role()) else {
+        return false;
+    };
+    match request.action {
+        LinkAction::Demote => role == SiteRole::Active,
+        _ => role != SiteRole::Active && !metadata.has_mirrors(&request.link),
+    }
+}
+
 /// Whether a topic has completed the promotion or the demotion that `request` asks for.
-fn is_as_asked(metadata: &Metadata, request: &LinkRequest, name: &str) -> bool {
+pub(super) fn is_as_asked(metadata: &Metadata, request: &LinkRequest, name: &str) -> bool {
     let stage = match request.action {
         LinkAction::Promote { .. } => Stage::Promoted,
         LinkAction::Demote => Stage::Mirror,
         _ => return false,
     };
     let Some(topic) = metadata.topic_named(name) else { return false };
+    let keeps_records = topic.linked().is_some_and(|linked| {
+        linked.demotion.keeps_retention || !linked.demotion.source_starts.is_empty()
+    });
+    if request.follows_source && keeps_records {
+        return false;
+    }
     topic.linked().is_some_and(|linked| linked.link == request.link && linked.stage == stage)
         && topic.partitions().iter().all(|(_, chain)| chain.is_mirror() == (stage == Stage::Mirror))
 }
@@ -137,15 +175,12 @@ impl<'a> Planner<'a> {
                 self.rewind(&*source?, *partition, *offset..*end).await
             }
             LinkAction::Promote { quiet_ms } => {
-                self.promote(&*source?, *quiet_ms).await?;
+                Box::pin(self.promote(&*source?, *quiet_ms)).await?;
                 let what = "clients write it here, after all records of the source";
                 Ok(self.step(TopicStep::Promote { at }, what))
             }
             LinkAction::Failover => {
-                source?;
-                let status = self.status().await?;
-                plans::failover(&status, &mut self.plan);
-                self.describe_groups(&status);
+                self.fail_over(&*source?).await?;
                 Ok(self.step(TopicStep::Failover, "clients write it here, without the source"))
             }
             LinkAction::Reverse => {
@@ -153,13 +188,7 @@ impl<'a> Planner<'a> {
                 let what = "its records and committed offsets go back to the source";
                 Ok(self.step(TopicStep::Reverse, what))
             }
-            LinkAction::Demote => {
-                let source_drops_markers = self.demote(&*source?).await?;
-                let status = self.status().await?;
-                groups::describe_differences(&status, &request.topics, &mut self.plan);
-                let what = "it becomes a mirror, and producers cannot write it here";
-                Ok(self.step(TopicStep::Demote { at, source_drops_markers }, what))
-            }
+            LinkAction::Demote => Box::pin(self.demote(&*source?)).await,
             LinkAction::Retry => {
                 source?;
                 Ok(self.step(TopicStep::Retry, "the link tries it again"))
@@ -169,7 +198,9 @@ impl<'a> Planner<'a> {
                 let step = TopicStep::Verified { at, is_equal: *is_equal };
                 Ok(self.step(step, "it was compared with its source"))
             }
-            LinkAction::Release { .. } => unreachable!("a release changes no metadata"),
+            LinkAction::Release { .. } | LinkAction::Compare { .. } => {
+                unreachable!("these change no metadata")
+            }
         }
     }
 
@@ -182,6 +213,38 @@ impl<'a> Planner<'a> {
             }
         }
         LinkChange::Topics(topics.clone(), step)
+    }
+
+    /// The plan of a comparison has nothing else.
+    async fn compare(mut self, given: &Values) -> Result<LinkPlan, ApiError> {
+        let (source, status) = if given.is_empty() {
+            (self.source()?, self.whole_status().await?)
+        } else {
+            let settings = Settings::of(&checked(given)?);
+            (Arc::new(Source::new(&self.request.link, settings)), LinkStatus::default())
+        };
+        let broker = &self.operator.broker;
+        self.plan.comparison =
+            Some(comparison::of(broker, &source, &status, Scope::of(None)).await?);
+        Ok(self.plan)
+    }
+
+    /// Compares the sites for the topics of the request, as `status` has them.
+    pub(super) async fn compared(
+        &self,
+        source: &Source,
+        status: &LinkStatus,
+    ) -> Result<SiteComparison, Halt> {
+        let scope = Scope::of(Some(&self.request.topics));
+        Box::pin(comparison::of(&self.operator.broker, source, status, scope)).await
+    }
+
+    /// Puts a comparison into the plan of a switch. That has its own words for lag and for groups.
+    pub(super) fn add_comparison(&mut self, comparison: SiteComparison) {
+        let mut shown = comparison.clone();
+        shown.retain(|found| !found.is_lag && found.kind != Compared::Offset);
+        self.plan.effects.extend(shown.sentences(DIFFERENCES_MAX));
+        self.plan.comparison = Some(comparison);
     }
 
     /// Says what the groups find when clients write the topics of the request here.
@@ -217,11 +280,15 @@ impl<'a> Planner<'a> {
 
     /// The status of the link, with only the topics that the request names.
     pub(super) async fn status(&self) -> Result<LinkStatus, ApiError> {
-        let links = status::list(self.operator).await?.items;
-        let found = links.into_iter().find(|status| status.link == self.request.link);
-        let mut status = found.ok_or_else(|| refusal("the link was deleted meanwhile"))?;
+        let mut status = self.whole_status().await?;
         status.topics.retain(|topic| self.request.topics.contains(&topic.sum.topic));
         Ok(status)
+    }
+
+    async fn whole_status(&self) -> Result<LinkStatus, ApiError> {
+        let links = status::list(self.operator).await?.items;
+        let found = links.into_iter().find(|status| status.link == self.request.link);
+        found.ok_or_else(|| refusal("the link was deleted meanwhile"))
     }
 
     /// Empty if the link does not exist.
@@ -259,7 +326,20 @@ impl<'a> Planner<'a> {
             self.describe_selection(&source).await?;
         }
         if new.contains_key(REGISTRY) && differs(REGISTRY) {
-            self.add_effect(schemas::effect(&source).await?);
+            let subjects = count(schemas::subject_count(&source).await?, "subject");
+            self.add_effect(format!(
+                "it copies the schemas of {subjects} while this cluster is the standby; none can \
+                 be registered here then, until its last topic is promoted"
+            ));
+        }
+        if new.contains_key(ACCESS) && differs(ACCESS) {
+            self.describe_access(&source).await?;
+        }
+        if new.contains_key("from") && differs("from") {
+            self.add_effect(
+                "new mirrors lack older records: a compacted topic may lack keys, and a group that \
+                 has not read those records cannot continue here",
+            );
         }
         if Settings::of(old).keeps && !source.settings.keeps {
             self.add_effect("the mirrors delete all records that the source has deleted");
@@ -279,6 +359,38 @@ impl<'a> Planner<'a> {
         self.plan.effects.extend(mismatches::effects(&source.name, &mismatched));
         for warning in contact.client.warnings() {
             self.add_effect(format!("in the file of source-config, {warning}"));
+        }
+        // Health reports it later, if the records cannot be read now.
+        let broker = &self.operator.broker;
+        let found =
+            uncopied_schemas::findings(broker, source, &contact, &mirrored, &mut Samples::new())
+                .await;
+        for finding in found.unwrap_or_default() {
+            let next = finding.next.unwrap_or_default();
+            self.add_effect(format!("{}; next: {next}", finding.message));
+        }
+        Ok(())
+    }
+
+    /// Says in the plan what the setting `access` would change now. Fails if it cannot be read.
+    async fn describe_access(&mut self, source: &Source) -> Result<(), ApiError> {
+        let following = access::plan(&self.operator.broker, source).await?;
+        let changes = following.security.iter().flatten();
+        let is_removal = |change: &&Change| {
+            matches!(change, Change::RemoveRule(_) | Change::DeleteCredential { .. })
+        };
+        self.add_effect(format!(
+            "while this cluster is the standby, the link overwrites its {} every 5 s; now that \
+             would be {}, of which {} remove an ACL or a password",
+            source.settings.access,
+            count(changes.clone().count() + following.quotas.len(), "change"),
+            changes.filter(is_removal).count()
+        ));
+        for what in following.left_out.iter().take(DIFFERENCES_MAX) {
+            self.add_effect(format!("it leaves out {what}"));
+        }
+        if following.left_out.len() > DIFFERENCES_MAX {
+            self.add_effect(format!("and more: walrusctl link compare {}", source.name));
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use walrus_admin_api::{ApiError, Code, in_shell};
+use walrus_admin_api::{ApiError, Code, finding::count, in_shell};
 use walrus_kafka_client::At;
 use walrus_link::bounds;
 use walrus_links::source::{Contact, Halt, Source};
@@ -44,18 +44,41 @@ impl Planner<'_> {
         check_source_is_complete(self.operator, &contact, name, index, diverged.end).await?;
         let source_start =
             contact.client.offset(&theirs.name, index, At::Beginning).await.map_err(Halt::from)?;
-        if source.settings.keeps && source_start > end {
-            return Err(refusal(format!(
-                "{name}/{index} would be copied again from offset {end}, and the source begins at \
-                 {source_start}"
-            )));
+        let is_gone_at_source = source_start > end && chain.log_start() < diverged.start;
+        if is_gone_at_source && !self.request.follows_source {
+            self.keep_older_records(&format!("{name}/{index}"), chain.log_start()..diverged.start)?;
+        } else if is_gone_at_source {
+            let offsets = count(diverged.start.since(chain.log_start()), "older offset");
+            self.add_effect(format!("{name}/{index} also loses {offsets}, which are not saved"));
         }
+        // Without a record, the mirror skips to the start of the source.
+        let from = if is_gone_at_source { chain.log_start() } else { from };
+        let end = end.max(source_start);
         self.plan.changes.push(format!(
             "{name}/{index}: remove the records from offset {} on, and copy again from {end}",
             diverged.start
         ));
         let step = PartitionStep::Rewind { diverged: diverged.start, from, at: broker.clock.now() };
         Ok(LinkChange::Partition(id, chain.open().key.epoch, step))
+    }
+
+    /// The source begins after the offset from which the mirror would be copied again. So the mirror
+    /// has to begin anew there, and would drop its `older` records, which the source may lack.
+    fn keep_older_records(
+        &mut self,
+        partition: &str,
+        older: Range<Offset>,
+    ) -> Result<(), ApiError> {
+        if self.request.dry_run {
+            self.plan.save_from = Some(older.start);
+            return Ok(());
+        }
+        let offsets = count(older.end.since(older.start), "older offset");
+        let what =
+            format!("{partition} would also lose {offsets}, which the source does not all have");
+        Err(refusal(what)
+            .hint("walrusctl link rewind of version 0.5 or later saves them")
+            .last_resort("add --follow-source", "those records"))
     }
 
     /// The end that the leader reports for a partition of the request's only topic.

@@ -6,7 +6,10 @@ use serde::{Deserialize, Serialize};
 use walrus_admin_api::{
     ApiError,
     finding::{Finding, FindingCode},
-    link::{LinkGroup, LinkList, LinkPartition, LinkState, LinkStatus, LinkSum, LinkTopic},
+    link::{
+        LinkGroup, LinkList, LinkPartition, LinkState, LinkStatus, LinkSum, LinkTopic,
+        SiteComparison,
+    },
 };
 use walrus_broker::ask::{self, ANSWER_MAX};
 use walrus_diagnosis::health::{
@@ -17,7 +20,7 @@ use walrus_link::{settings::Settings, topics::should_source_follow};
 use walrus_links::state::Round;
 use walrus_metadata::{
     Metadata, Topic,
-    link::{Link, LinkedTopic, Stage},
+    link::{Link, LinkedTopic, SiteRole, Stage},
 };
 use walrus_types::TopicPartition;
 
@@ -40,6 +43,9 @@ pub(crate) struct Part {
     /// The groups that the node coordinates.
     groups: Vec<LinkGroup>,
     findings: Vec<Finding>,
+    /// Only the controller has one.
+    #[serde(default)]
+    comparison: Option<SiteComparison>,
 }
 
 /// This node's part of each link.
@@ -79,11 +85,21 @@ fn part_here(operator: &Operator, metadata: &Metadata, link: &str, settings: &Se
     }
     findings.extend(round.mismatched.iter().map(|found| mismatches::finding(link, found)));
     findings.extend(round.left_out.iter().map(|what| links::left_out(link, what)));
+    findings.extend(links::access_left_out(link, &round.access_left_out));
+    let conflicts = round.conflicts.iter().take(LISTED_MAX);
+    findings.extend(conflicts.map(|(subject, why)| links::schema_conflict(link, subject, why)));
+    findings.extend(round.shared_role.map(|role| links::same_role(link, role == SiteRole::Active)));
+    let review = operator.links.reviews.lock().get(link).cloned().unwrap_or_default();
+    // The review may be older than a promotion or a new registry.
+    if metadata.has_mirrors(link) {
+        findings.extend(review.of_schemas.into_iter().filter(|_| settings.registry.is_none()));
+        findings.extend(review.of_standby);
+    }
     let groups = round.groups.statuses();
     findings.extend(groups.iter().filter_map(|group| link_groups::of_group(link, group)));
     findings.sort_by_key(|finding| Reverse(finding.severity));
     findings.truncate(LISTED_MAX);
-    Part { link: link.to_owned(), topics, groups, findings }
+    Part { link: link.to_owned(), topics, groups, findings, comparison: review.comparison }
 }
 
 /// The partitions of a topic for which this node has a task.
@@ -187,7 +203,11 @@ fn joined_link(metadata: &Metadata, name: &str, link: &Link, parts: &[&Part]) ->
         }
     }
     let topics = metadata.topics_of_link(name).into_iter();
+    let role = link.role.filter(|_| Settings::of(&link.settings).has_role());
+    let comparisons = parts.iter().filter_map(|part| part.comparison.as_ref());
     LinkStatus {
+        role: role.map(|role| role.word().to_owned()),
+        comparison: comparisons.max_by_key(|comparison| comparison.at_ms).cloned(),
         link: name.to_owned(),
         settings: link.settings.clone(),
         cluster: link.cluster.clone(),

@@ -36,12 +36,8 @@ pub(super) struct Request {
 
 impl Request {
     fn of_link(&self) -> LinkRequest {
-        LinkRequest {
-            link: self.link.clone(),
-            action: LinkAction::Promote { quiet_ms: self.quiet_ms },
-            topics: self.topics.clone(),
-            dry_run: false,
-        }
+        let action = LinkAction::Promote { quiet_ms: self.quiet_ms };
+        LinkRequest::new(self.link.clone(), action, self.topics.clone())
     }
 }
 

@@ -76,7 +76,7 @@ async fn reported_cut(scene: &Scene<'_>) -> Result<Offset, Error> {
 }
 
 async fn request(scene: &Scene<'_>, action: LinkAction, topics: Vec<String>) -> Result<(), Error> {
-    let request = LinkRequest { link: scene.topic.clone(), action, topics, dry_run: false };
+    let request = LinkRequest::new(scene.topic.clone(), action, topics);
     repeated(async || scene.admin.send::<LinkPlan>("/v1/links", &request).await).await?;
     Ok(())
 }

@@ -215,12 +215,8 @@ impl Link {
         action: &LinkAction,
         topic: Option<&Topic>,
     ) -> Result<LinkPlan, ClientError> {
-        let request = LinkRequest {
-            link: self.name.clone(),
-            action: action.clone(),
-            topics: topic.map(|topic| topic.name.clone()).into_iter().collect(),
-            dry_run: false,
-        };
+        let topics = topic.map(|topic| topic.name.clone()).into_iter().collect();
+        let request = LinkRequest::new(self.name.clone(), action.clone(), topics);
         Box::pin(self.client().send(ROUTE, &request)).await
     }
 
