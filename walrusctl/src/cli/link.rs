@@ -79,6 +79,18 @@ Examples:
         #[command(flatten)]
         login: SourceLogin,
     },
+    /// List all that only one of the two clusters has, or that differs
+    ///
+    /// Compares topics, ranges of offsets, configs, offsets of groups, schemas, users, ACLs and
+    /// quotas, and reads no record. The exit status is 10 if something differs, and 9 if something
+    /// could not be compared. Records that the link is about to copy do not count.
+    #[command(after_help = "\
+Examples:
+  walrusctl link compare from-a")]
+    Compare {
+        /// The link
+        link: String,
+    },
     /// Make mirrors writable after all records of the source are copied
     ///
     /// The command waits until producers have stopped writing to the source and all records are
@@ -113,11 +125,19 @@ Examples:
     /// Turn writable topics of this cluster into mirrors of the source
     ///
     /// Use this as the last step of a move back to Kafka, or as the first step of a planned switch
-    /// or a failback between two sites.
+    /// or a failback between two sites. The topics keep the records that only this cluster has, and
+    /// a retention that deletes less than that of the source.
     #[command(after_help = "\
 Examples:
-  walrusctl link demote orders")]
-    Demote(LinkTopics),
+  walrusctl link demote orders
+  walrusctl link demote orders --follow-source --dry-run")]
+    Demote {
+        #[command(flatten)]
+        which: LinkTopics,
+        /// Take the retention of the source, and delete the older records that it does not have
+        #[arg(long)]
+        follow_source: bool,
+    },
     /// Save the records that the source lacks as TOPIC.diverged, and mirror the source again
     #[command(after_help = "\
 Examples:
@@ -125,6 +145,9 @@ Examples:
     Rewind {
         #[command(flatten)]
         which: LinkTopics,
+        /// Do not save older records that the source has deleted or never had
+        #[arg(long)]
+        follow_source: bool,
         #[command(flatten)]
         login: SourceLogin,
     },
@@ -152,6 +175,8 @@ Examples:
         consent: Consent,
     },
     /// Copy the ACLs and quotas of the source once
+    ///
+    /// This removes nothing. To follow revocations too, use link alter --access.
     #[command(after_help = "\
 Examples:
   walrusctl link copy-access old --dry-run")]
@@ -209,6 +234,9 @@ pub struct Assess {
     /// Bytes per second to assume when estimating the time to copy
     #[arg(long, value_name = "BYTES", default_value = "100MiB")]
     pub rate: String,
+    /// Also list how the cluster of the current context differs from this one
+    #[arg(long)]
+    pub compare: bool,
     #[command(flatten)]
     pub login: SourceLogin,
 }
@@ -251,6 +279,12 @@ pub struct LinkSettings {
     /// A file on each node with the properties of a serializer, for TLS and login
     #[arg(long, value_name = "FILE")]
     pub registry_config: Option<PathBuf>,
+    /// The subjects that are copied from that registry [default: *]
+    #[arg(long, value_name = "PATTERN")]
+    pub subjects: Option<String>,
+    /// Keep these equal to the source: any of acls, quotas, users and admins with commas, or none
+    #[arg(long, value_name = "WHAT")]
+    pub access: Option<String>,
     #[command(flatten)]
     pub consent: Consent,
 }

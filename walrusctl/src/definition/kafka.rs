@@ -8,12 +8,9 @@ use walrus_admin_api::{
     definition::{Definition, Quota, TopicDefinition, UserDefinition},
     security::Rule,
 };
-use walrus_config::{dynamic, topic};
+use walrus_config::{access, dynamic, topic};
 use walrus_definition::{Configs, stored};
 use walrus_kafka_client::{Client as Kafka, Config, Error, ResponseError, Topic};
-
-/// The principal of an ACL that applies to all users.
-const EVERYBODY: &str = "User:*";
 
 /// All that the user of `kafka` may describe.
 pub(crate) async fn definition(kafka: &Kafka) -> Result<Definition, Error> {
@@ -52,38 +49,10 @@ pub(crate) async fn add_access(kafka: &Kafka, definition: &mut Definition) -> Re
     Ok(())
 }
 
-/// If a denial has to be left out, so are the permissions of its principal. Otherwise that user
-/// would be allowed more here than in Kafka.
 fn add_acls(acls: Vec<Rule>, definition: &mut Definition) {
-    let mut with_lost_denial = BTreeSet::new();
-    for acl in &acls {
-        if acl.permission != "allow" && stored::acl(acl.clone()).is_err() {
-            with_lost_denial.insert(acl.principal.clone());
-        }
-    }
-    for acl in acls {
-        let would_allow_more = acl.permission == "allow"
-            && with_lost_denial.iter().any(|denied| overlap(denied, &acl.principal));
-        let checked = if would_allow_more {
-            Err("a denial for this principal is left out".to_owned())
-        } else {
-            stored::acl(acl.clone())
-        };
-        match checked {
-            Ok(rule) => {
-                definition.acls.insert(rule);
-            }
-            Err(why) => definition.left_out.push(format!(
-                "the ACL {} {} to {} {} {}: {why}",
-                acl.permission, acl.principal, acl.operation, acl.resource, acl.name
-            )),
-        }
-    }
-}
-
-/// Whether a user can match both principals.
-fn overlap(principal: &str, other: &str) -> bool {
-    principal == other || principal == EVERYBODY || other == EVERYBODY
+    let (rules, left_out) = access::rules_of_kafka(acls);
+    definition.acls.extend(rules.iter().map(access::shown_rule));
+    definition.left_out.extend(left_out);
 }
 
 fn add_quota(quota: &Quota, definition: &mut Definition) {

@@ -57,7 +57,27 @@ pub(in crate::cmd) async fn reset(
         return Err(nothing_to_reset(group, !places.is_empty()));
     }
     let journal = Journal::of_client_port(client, bootstrap);
-    carry_out(&kafka, console, plan, None, false, consent, journal).await
+    let is_of_queue = committed.is_empty() && is_set_up_as_queue(&kafka, group).await?;
+    carry_out(&kafka, console, plan, None, is_of_queue, consent, journal).await
+}
+
+/// Whether a group that no member has joined yet is meant to be a share group. An ordinary commit
+/// would make it a classic group, which its workers cannot join.
+async fn is_set_up_as_queue(
+    kafka: &walrus_kafka_client::Client,
+    group: &str,
+) -> Result<bool, Failure> {
+    let configs = match kafka.group_configs(group).await {
+        Ok(configs) => configs,
+        // Older clusters have no group configs, and a user may commit without the right to see them.
+        Err(why) if why.code().is_some() => return Ok(false),
+        Err(why) => return Err(why.into()),
+    };
+    let is_of_queue =
+        |name: &str| name.starts_with("share.") || name.starts_with("errors.deadletterqueue.");
+    let has_queue_configs = configs.iter().any(|config| config.is_set && is_of_queue(&config.name));
+    // A group that exists has its type already.
+    Ok(has_queue_configs && kafka.groups().await?.iter().all(|listed| listed.name != group))
 }
 
 /// Commits the offsets of one group for another one.

@@ -1,9 +1,13 @@
-//! `walrusctl link copy-access`: adds the ACLs and quotas of the source, and removes none.
+//! `walrusctl link copy-access`: adds the ACLs and quotas of the source. It removes none, and names
+//! those that the source does not have.
 
 use walrus_admin_api::{
     acl, definition::Definition, edit::Edit, in_shell, printable, security::Rule,
 };
 use walrus_admin_client::Client;
+use walrus_config::access::{rule as stored_rule, shown_rule};
+use walrus_kafka_client::Client as Kafka;
+use walrus_link::{access::Access, report::Document};
 
 use super::{find, source};
 use crate::{
@@ -28,7 +32,22 @@ pub(super) async fn run(
     let source = source::of_link(&link, login).await?;
     let mut at_source = Definition::default();
     kafka::add_access(&source, &mut at_source).await?;
-    let Definition { acls, quotas, users, mut left_out, .. } = at_source;
+    let Definition { mut acls, quotas, users, mut left_out, .. } = at_source;
+    match of_subjects(&source).await? {
+        Some(rules) => acls.extend(rules),
+        None => left_out.push(
+            "ACLs for subjects, including denials, which Kafka's protocol does not show".to_owned(),
+        ),
+    }
+    for rule in here.acls.difference(&acls) {
+        let shown = stored_rule(rule.clone())
+            .map_or_else(|_| rule.principal.clone(), |rule| rule.to_string());
+        console.note(format_args!(
+            "not removed, although the source does not have it: {}; link alter --access acls \
+             follows revocations",
+            printable(&shown)
+        ));
+    }
 
     let mut edits = Vec::new();
     for rule in acls {
@@ -54,6 +73,20 @@ pub(super) async fn run(
         console.note(format_args!("not copied: {}", printable(what)));
     }
     edit::run(client, console, edits, consent).await
+}
+
+/// The ACLs for subjects, if the source is a Walrus that shows them.
+async fn of_subjects(source: &Kafka) -> Result<Option<Vec<Rule>>, Failure> {
+    let json = match source.cluster_config(Document::Access.config()).await {
+        Ok(json) => json,
+        // Other brokers reject the request in several ways.
+        Err(why) if why.code().is_some() => None,
+        Err(why) => return Err(why.into()),
+    };
+    let access = json.and_then(|json| serde_json::from_str::<Access>(&json).ok());
+    let Some(access) = access else { return Ok(None) };
+    let rules = access.rules.iter().map(shown_rule);
+    Ok(Some(rules.filter(|rule| rule.resource == "subject").collect()))
 }
 
 /// A permission on the cluster is copied only on request, because it would let an administrator of

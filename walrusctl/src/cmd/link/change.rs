@@ -42,7 +42,7 @@ pub(super) async fn of_link(
     consent: Consent,
     prompt: Prompt,
 ) -> Result<(), Failure> {
-    let request = LinkRequest { link, action, topics: Vec::new(), dry_run: false };
+    let request = LinkRequest::new(link, action, Vec::new());
     let plan = plan(client, &request).await?;
     let preview = Preview::of_link(&plan, &request.action);
     let is_in_metadata = !matches!(request.action, LinkAction::Release { .. });
@@ -59,10 +59,11 @@ pub(super) async fn of_topics(
     console: &Console,
     which: LinkTopics,
     action: LinkAction,
+    follows_source: bool,
 ) -> Result<(), Failure> {
     let unlinked = unlinked_topics(client, &which, &action).await?;
     let Selection { link, topics } = find::topics(client, &which, &unlinked).await?;
-    let request = LinkRequest { link: link.link, action, topics, dry_run: false };
+    let request = LinkRequest { follows_source, ..LinkRequest::new(link.link, action, topics) };
     let consent = &which.consent;
     let mut plan = plan(client, &request).await?;
     // A plan without changes is the result of the command.
@@ -94,9 +95,20 @@ pub(super) async fn of_topics(
         Ok(begun)
     };
     let proposal = Proposal::new(consent, Journal::Operation, preview).document(&plan);
-    let changed = proposal.carry_out_and_follow(console, begin, to_end).await?;
+    let changed = proposal.carry_out_and_follow(console, begin, to_end).await;
+    let changed = changed.map_err(|failure| with_way_on(failure, &plan))?;
     let Some(done) = changed else { return Ok(()) };
     console.show(&done, |_| DONE.to_owned())
+}
+
+/// Adds to the failure of a switch which site accepts writes, and how to go on or back.
+fn with_way_on(mut failure: Failure, plan: &LinkPlan) -> Failure {
+    if let Some(advice) = &plan.if_unfinished
+        && failure.exit == Exit::Running
+    {
+        failure.message = format!("{}; {advice}", failure.message);
+    }
+    failure
 }
 
 /// Asks what `request` would do. This changes nothing.
@@ -112,6 +124,10 @@ pub(super) async fn send(client: &Client, request: &LinkRequest) -> Result<LinkP
 /// The operation for a request, if the request is a promotion and the cluster has that kind.
 async fn as_operation(client: &Client, request: &LinkRequest) -> Option<Wanted> {
     let LinkAction::Promote { quiet_ms } = request.action else { return None };
+    // A link that has only a registry changes its role at once.
+    if request.topics.is_empty() {
+        return None;
+    }
     let link = request.link.clone();
     let wanted = Wanted::Promote { link, topics: request.topics.clone(), quiet_ms };
     operation::is_possible(client, &wanted).await.then_some(wanted)

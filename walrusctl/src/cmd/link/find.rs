@@ -77,6 +77,10 @@ fn select(link: &LinkStatus, given: &[String], unlinked: &[String]) -> Option<Ve
     let candidates = candidates(link, unlinked);
     // The name of the link stands for all its topics, unless one of them has the same name.
     let names_the_link = given == [link.link.as_str()] && !candidates.contains(&link.link);
+    // Such a link may still have a registry or access, whose role a switch moves.
+    if candidates.is_empty() && link.role.is_some() && (names_the_link || given == ["*"]) {
+        return Some(Vec::new());
+    }
     let patterns = Patterns(if names_the_link { "*".to_owned() } else { given.join(",") });
     for pattern in patterns.0.split(',') {
         let is_exclusion = pattern.starts_with('!');

@@ -9,6 +9,7 @@ mod access;
 mod assess;
 mod change;
 mod clusters;
+mod compare;
 mod find;
 mod groups;
 mod rewind;
@@ -32,9 +33,10 @@ pub(super) async fn run(verb: Link, client: &Client, console: &Console) -> Resul
     let of_link = |link, action, consent, prompt| {
         change::of_link(client, console, link, action, consent, prompt)
     };
-    let of_topics = |which, action| change::of_topics(client, console, which, action);
+    let of_topics = |which, action| change::of_topics(client, console, which, action, false);
     match verb {
-        Link::Assess(args) => assess::run(console, &args).await,
+        Link::Assess(args) => assess::run(client, console, &args).await,
+        Link::Compare { link } => compare::run(client, console, link).await,
         Link::Status { link, partitions } => {
             let rows = if partitions { status::Rows::Partitions } else { status::Rows::Topics };
             status::run(client, console, link.as_deref(), rows).await
@@ -42,7 +44,9 @@ pub(super) async fn run(verb: Link, client: &Client, console: &Console) -> Resul
         Link::Verify { link, topics, login } => {
             verify::run(client, console, &link, topics, &login).await
         }
-        Link::Rewind { which, login } => rewind::run(client, console, &which, &login).await,
+        Link::Rewind { which, follow_source, login } => {
+            rewind::run(client, console, &which, follow_source, &login).await
+        }
         Link::CopyAccess { link, cluster_rights, login, consent } => {
             access::run(client, console, &link, &login, &cluster_rights, &consent).await
         }
@@ -74,7 +78,9 @@ pub(super) async fn run(verb: Link, client: &Client, console: &Console) -> Resul
         }
         Link::Failover(which) => of_topics(which, LinkAction::Failover).await,
         Link::Reverse(which) => of_topics(which, LinkAction::Reverse).await,
-        Link::Demote(which) => of_topics(which, LinkAction::Demote).await,
+        Link::Demote { which, follow_source } => {
+            change::of_topics(client, console, which, LinkAction::Demote, follow_source).await
+        }
         Link::Retry(which) => of_topics(which, LinkAction::Retry).await,
     }
 }
@@ -97,6 +103,8 @@ fn given_settings(source: Option<String>, flags: LinkSettings) -> BTreeMap<Strin
         forward,
         registry,
         registry_config,
+        subjects,
+        access,
         consent: _,
     } = flags;
     let settings = [
@@ -104,6 +112,8 @@ fn given_settings(source: Option<String>, flags: LinkSettings) -> BTreeMap<Strin
         ("source-config", source_config.map(absolute)),
         ("registry", registry),
         ("registry-config", registry_config.map(absolute)),
+        ("subjects", subjects),
+        ("access", access),
         ("topics", topics),
         ("groups", groups),
         ("rate", rate),

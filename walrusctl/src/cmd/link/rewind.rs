@@ -15,8 +15,8 @@ use walrus_admin_api::{
 };
 use walrus_admin_client::Client;
 use walrus_kafka_client::{
-    At, Client as Kafka, Codec, Error, Isolation, NewRecord, NewTopic, Producer, Reader, Record,
-    ResponseError, Topic, Uncommitted, Writing,
+    At, Client as Kafka, Codec, Config, ConfigChange, Error, Isolation, NewRecord, NewTopic,
+    Producer, Reader, Record, ResponseError, Topic, Uncommitted, Writing,
 };
 use walrus_link::compare::{Comparison, Difference};
 use walrus_types::{Offset, TimestampMs, limits::BATCH_BYTES_MAX};
@@ -44,6 +44,8 @@ struct Rewind<'a> {
     /// The offsets that are saved and removed. They reach to the end of the mirror.
     offsets: Range<Offset>,
     saved_at: Site,
+    /// Whether older records that the source lacks are deleted without being saved.
+    follows_source: bool,
 }
 
 /// The cluster that accepts the records of `TOPIC.diverged`.
@@ -69,12 +71,24 @@ impl Rewind<'_> {
     fn request(&self, link: &str) -> LinkRequest {
         let TopicPartition { topic, index } = self.partition;
         let Range { start, end } = self.offsets;
-        LinkRequest {
-            link: link.to_owned(),
-            action: LinkAction::Rewind { partition: index, offset: start, end },
-            topics: vec![topic.to_owned()],
-            dry_run: false,
-        }
+        let action = LinkAction::Rewind { partition: index, offset: start, end };
+        let request = LinkRequest::new(link.to_owned(), action, vec![topic.to_owned()]);
+        LinkRequest { follows_source: self.follows_source, ..request }
+    }
+
+    /// Asks for the plan. That may show that older records have to be saved too.
+    async fn plan(&mut self, client: &Client, link: &str) -> Result<LinkPlan, Failure> {
+        let planned = change::plan(client, &self.request(link)).await?;
+        let Some(start) = planned.save_from else { return Ok(planned) };
+        let older = count(self.offsets.start.since(start), "older offset");
+        self.offsets.start = start;
+        let mut planned = change::plan(client, &self.request(link)).await?;
+        planned.effects.push(format!(
+            "{} begins later at the source, so {older} are saved too; with --follow-source they \
+             would be deleted",
+            self.partition
+        ));
+        Ok(planned)
     }
 
     /// The line of the plan that says where the records are saved.
@@ -117,6 +131,7 @@ pub(super) async fn run(
     client: &Client,
     console: &Console,
     which: &LinkTopics,
+    follows_source: bool,
     login: &SourceLogin,
 ) -> Result<(), Failure> {
     let Selection { link, topics } = find::topics(client, which, &[]).await?;
@@ -133,9 +148,11 @@ pub(super) async fn run(
             if offsets.is_empty() && mirror.state != LinkState::Diverged {
                 continue;
             }
-            let rewind = Rewind { partition, offsets, saved_at: Site::of(&link, partition.topic) };
-            let planned = change::plan(client, &rewind.request(&link.link)).await?;
+            let saved_at = Site::of(&link, partition.topic);
+            let mut rewind = Rewind { partition, offsets, saved_at, follows_source };
+            let planned = rewind.plan(client, &link.link).await?;
             plan.changes.extend(planned.changes);
+            plan.effects.extend(planned.effects);
             plan.effects.push(rewind.effect());
             rewinds.push(rewind);
         }
@@ -245,21 +262,27 @@ fn diverged_name(topic: &str) -> String {
 
 /// Creates `TOPIC.diverged`, or gives it the partitions that `TOPIC` has got since the last rewind.
 ///
-/// It gets the only copy of its records, so it deletes none and accepts batches of any size.
+/// It gets the only copy of its records, so it deletes none, and accepts whatever `TOPIC` has
+/// accepted: batches of any size, and any timestamp.
 async fn prepare_diverged_topic(cluster: &Kafka, topic: &str) -> Result<Topic, Error> {
     let configs = BTreeMap::from([
         ("retention.ms".to_owned(), "-1".to_owned()),
         ("retention.bytes".to_owned(), "-1".to_owned()),
         ("max.message.bytes".to_owned(), BATCH_BYTES_MAX.to_string()),
+        ("cleanup.policy".to_owned(), "delete".to_owned()),
+        ("message.timestamp.type".to_owned(), "CreateTime".to_owned()),
+        ("message.timestamp.after.max.ms".to_owned(), i64::MAX.to_string()),
+        ("message.timestamp.before.max.ms".to_owned(), i64::MAX.to_string()),
     ]);
     let wanted = cluster.topic(topic).await?.partitions.len();
     let count = i32::try_from(wanted).unwrap_or(i32::MAX);
     let name = diverged_name(topic);
     let new = NewTopic { name, partitions: Some(count), replication_factor: None, configs };
-    if let Err(why) = cluster.create_topic(&new, false).await
-        && why.code() != Some(ResponseError::TopicAlreadyExists)
-    {
-        return Err(why);
+    match cluster.create_topic(&new, false).await {
+        Err(why) if why.code() == Some(ResponseError::TopicAlreadyExists) => {
+            lift_timestamp_limits(cluster, &new).await?;
+        }
+        created => created?,
     }
     let diverged = cluster.topic_or_created(&new.name).await?;
     if diverged.partitions.len() >= wanted {
@@ -267,6 +290,22 @@ async fn prepare_diverged_topic(cluster: &Kafka, topic: &str) -> Result<Topic, E
     }
     cluster.add_partitions(&new.name, count, false).await?;
     cluster.topic(&new.name).await
+}
+
+/// Older versions have created `TOPIC.diverged` with the default limits for timestamps.
+async fn lift_timestamp_limits(cluster: &Kafka, wanted: &NewTopic) -> Result<(), Error> {
+    let mut changes = Vec::new();
+    for Config { name, value, .. } in cluster.topic_configs(&wanted.name).await? {
+        let limit = wanted.configs.get(&name).filter(|_| name.starts_with("message.timestamp."));
+        if limit.is_some() && limit != value.as_ref() {
+            changes.push(ConfigChange { value: limit.cloned(), name });
+        }
+    }
+    if changes.is_empty() {
+        Ok(())
+    } else {
+        cluster.alter_topic(&wanted.name, &changes, false).await
+    }
 }
 
 /// A record on its way to `TOPIC.diverged`. It owns its bytes, because a page lends them only to a

@@ -1,6 +1,7 @@
 //! `walrusctl link status`: the topics, the groups and the problems of links, as text.
 
 use walrus_admin_api::{
+    finding::FindingCode,
     link::{LinkList, LinkState, LinkStatus, LinkTopic},
     printable,
 };
@@ -53,7 +54,8 @@ fn list_text(list: &LinkList, rows: Rows) -> String {
 fn link_text(link: &LinkStatus, rows: Rows) -> String {
     let settings: Vec<String> =
         link.settings.iter().map(|(name, value)| format!("{name}={}", printable(value))).collect();
-    let mut text = format!("link {}: {}\n\n", link.link, settings.join(" "));
+    let role = link.role.as_ref().map(|role| format!(" ({})", printable(role))).unwrap_or_default();
+    let mut text = format!("link {}{role}: {}\n\n", link.link, settings.join(" "));
     text += &match rows {
         _ if link.topics.is_empty() => NO_TOPICS.to_owned(),
         Rows::Topics => topics_table(&link.topics),
@@ -72,8 +74,9 @@ fn link_text(link: &LinkStatus, rows: Rows) -> String {
     // A problem becomes a finding only when it lasts, and the table of topics has no column for it.
     // A source that is catching up after a demotion never becomes one.
     let is_demoting = link.topics.iter().any(|topic| topic.sum.state == LinkState::Demoting);
+    let has_finding = link.findings.iter().any(|finding| finding.code != FindingCode::LinkStandby);
     if rows == Rows::Topics
-        && (link.findings.is_empty() || is_demoting)
+        && (!has_finding || is_demoting)
         && let Some(problem) = first_problem(&link.topics)
     {
         text += &format!("\n{problem}\n");

@@ -3,14 +3,21 @@
 //! The result must not depend on the link that it checks. So it takes from the link only the names
 //! of the topics, and which cluster writes them. It lists the topics of the source itself.
 
-use std::{cell::RefCell, collections::BTreeSet, ops::Range};
+use std::{
+    cell::RefCell,
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use futures::{StreamExt as _, stream};
 use serde::Serialize;
 use walrus_admin_api::{
     Kind,
     finding::count,
-    link::{LinkAction, LinkPartition, LinkPlan, LinkRequest, LinkState, LinkStatus, LinkTopic},
+    link::{
+        Compared, LinkAction, LinkPartition, LinkPlan, LinkRequest, LinkState, LinkStatus,
+        LinkTopic, SiteComparison,
+    },
     printable,
     topic::listed,
 };
@@ -24,6 +31,7 @@ use walrus_types::Offset;
 
 use super::{
     clusters::{Clusters, OffsetPair, TopicPartition},
+    compare,
     find::{self, ROUTE},
 };
 use crate::{
@@ -39,6 +47,8 @@ use crate::{
 
 /// The partitions that are compared at the same time. Each may keep [`KEYS_MAX`] keys in memory.
 const AT_ONCE_MAX: usize = 4;
+/// The differences in other things than records that are printed.
+const DIFFERENCES_MAX: usize = 20;
 
 /// The result of `link verify`.
 #[derive(Debug, Serialize)]
@@ -47,6 +57,9 @@ struct Verification {
     items: Vec<PartitionResult>,
     /// The topics of the source that the link and the command name, but that are not copied.
     not_copied: Vec<String>,
+    /// How the clusters differ in other things than records. An older cluster cannot say that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    comparison: Option<SiteComparison>,
 }
 
 impl Kind for Verification {
@@ -62,6 +75,8 @@ struct PartitionResult {
     from: i64,
     /// The offset after the last one to compare.
     to: i64,
+    /// Whether the source has older records than this cluster.
+    is_partial: bool,
     /// The number of records that were found equal.
     records: u64,
     differs_at: Option<Offset>,
@@ -94,7 +109,14 @@ pub(super) async fn run(
         return Err(failure.next("walrusctl link status"));
     }
     let items = compare_topics(&clusters, console, &link.topics).await;
-    let verification = Verification { items, not_copied };
+    let comparison = match compare::request(client, name.to_owned(), BTreeMap::new()).await {
+        Ok(comparison) => Some(comparison),
+        Err(why) => {
+            console.note(format_args!("only records were compared: {}", printable(&why.message)));
+            None
+        }
+    };
+    let verification = Verification { items, not_copied, comparison };
     console.show(&verification, Verification::text)?;
     record(client, console, name, &verification).await;
     verification.verdict()
@@ -160,12 +182,8 @@ async fn record(client: &Client, console: &Console, link: &str, verification: &V
         if is_equal && !is_complete {
             continue;
         }
-        let request = LinkRequest {
-            link: link.to_owned(),
-            action: LinkAction::Verified { is_equal },
-            topics: vec![results[0].topic.clone()],
-            dry_run: false,
-        };
+        let topics = vec![results[0].topic.clone()];
+        let request = LinkRequest::new(link.to_owned(), LinkAction::Verified { is_equal }, topics);
         if let Err(why) = client.send::<LinkPlan>(ROUTE, &request).await {
             console.note(format_args!("the cluster has not recorded the result: {why}"));
             return;
@@ -216,6 +234,14 @@ impl Verification {
         for topic in &self.not_copied {
             text += &format!("not compared: {}, which the link has not copied\n", printable(topic));
         }
+        if let Some(mut comparison) = self.comparison.clone() {
+            // The lines above have these.
+            comparison
+                .retain(|found| found.kind != Compared::Records && found.kind != Compared::Topic);
+            for sentence in comparison.sentences(DIFFERENCES_MAX) {
+                text += &format!("{}\n", printable(&sentence));
+            }
+        }
         text
     }
 }
@@ -238,6 +264,7 @@ impl PartitionResult {
         let offsets = bounds.comparable();
         self.from = offsets.start.0;
         self.to = offsets.end.0;
+        self.is_partial = bounds.starts.source < bounds.starts.here;
         self.not_compared = bounds.left_out();
 
         let of_records =
@@ -264,7 +291,8 @@ impl PartitionResult {
     }
 
     fn row(&self) -> Vec<String> {
-        let result = self.difference.as_deref().or(self.failure.as_deref()).unwrap_or("equal");
+        let agreement = if self.is_partial { "partial copy; its records match" } else { "equal" };
+        let result = self.difference.as_deref().or(self.failure.as_deref()).unwrap_or(agreement);
         vec![
             self.name(),
             self.from.to_string(),

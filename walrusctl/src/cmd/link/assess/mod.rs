@@ -17,7 +17,8 @@ use std::{
 
 use futures::{StreamExt as _, stream};
 use tokio::time::sleep_until;
-use walrus_admin_api::definition::Definition;
+use walrus_admin_api::{definition::Definition, link::SiteComparison};
+use walrus_admin_client::Client;
 use walrus_kafka_client::{At, Client as Kafka, Config, Error, GroupOffset, Purpose, Topic};
 use walrus_link::settings::{self, Patterns};
 use walrus_types::units;
@@ -27,7 +28,10 @@ use self::{
     report::{Assessment, TopicSize},
     sample::{Offsets, Sample},
 };
-use super::source::{self, Source};
+use super::{
+    absolute, compare,
+    source::{self, Source},
+};
 use crate::{
     cli::Assess,
     definition::kafka,
@@ -50,7 +54,7 @@ type Samples<'a> = BTreeMap<&'a str, Sample<'a>>;
 
 /// # Errors
 /// [`Exit::Refused`] if something blocks the move, and [`Exit::NotProven`] if not all was seen.
-pub(super) async fn run(console: &Console, args: &Assess) -> Result<(), Failure> {
+pub(super) async fn run(client: &Client, console: &Console, args: &Assess) -> Result<(), Failure> {
     let usage = |why: String| Failure::new(Exit::Usage, "nothing was assessed", why);
     let patterns = settings::check("topics", &args.topics).map_err(usage)?;
     let patterns = Patterns(patterns.unwrap_or_default());
@@ -83,8 +87,24 @@ pub(super) async fn run(console: &Console, args: &Assess) -> Result<(), Failure>
     assess_access(&source, &mut report).await;
     report.finish(log_directories.unwrap_or(1));
 
+    if args.compare {
+        report.comparison = Some(compare_with(client, args).await?);
+    }
+
     console.show(&report, Assessment::text)?;
     report.verdict()
+}
+
+/// A node compares, so it needs the file with the login too.
+async fn compare_with(client: &Client, args: &Assess) -> Result<SiteComparison, Failure> {
+    let mut settings = BTreeMap::from([
+        ("source".to_owned(), args.source.clone()),
+        ("topics".to_owned(), args.topics.clone()),
+    ]);
+    if let Some(path) = args.login.source_config.clone() {
+        settings.insert("source-config".to_owned(), absolute(path));
+    }
+    compare::request(client, "LINK".to_owned(), settings).await
 }
 
 /// Reports what the source is too old for.

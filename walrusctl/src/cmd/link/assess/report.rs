@@ -3,12 +3,15 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use serde::Serialize;
-use walrus_admin_api::{Kind, definition::Definition, finding::count, printable, topic::listed};
+use walrus_admin_api::{
+    Kind, definition::Definition, finding::count, link::SiteComparison, printable, topic::listed,
+};
 use walrus_kafka_client::{Config, Error, Topic};
 use walrus_types::limits::PARTITIONS_MAX;
 
 use super::advice::{self, Advice, Class};
 use crate::{
+    cmd::link::compare,
     failure::{Exit, Failure},
     out::{age, bytes, sections},
 };
@@ -30,6 +33,9 @@ pub(super) struct Assessment {
     /// The time to copy all topics. `None` if a size is not known, or producers write more than
     /// `rate`.
     copy_ms: Option<u64>,
+    /// How a Walrus cluster differs from the source, with `--compare`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub comparison: Option<SiteComparison>,
 }
 
 impl Kind for Assessment {
@@ -257,12 +263,17 @@ impl Assessment {
         let lines = |class| self.findings_of(class).map(Finding::line).collect::<Vec<_>>();
         let together: Vec<String> =
             self.together.iter().map(|topics| Vec::from_iter(topics.clone()).join(", ")).collect();
+        let differences: Vec<String> = match &self.comparison {
+            Some(comparison) => compare::text(comparison).lines().map(str::to_owned).collect(),
+            None => Vec::new(),
+        };
         let sections = sections(&[
             ("Blocks", &lines(Class::Blocks)),
             ("Changes", &lines(Class::Changes)),
             ("Not seen", &lines(Class::NotSeen)),
             ("Size", &self.size_lines()),
             ("Move together", &together),
+            ("Differences", &differences),
         ]);
         format!(
             "cluster {}: {} and {} that this user may describe\n{sections}",
