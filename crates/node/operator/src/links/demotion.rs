@@ -115,8 +115,12 @@ impl Planner<'_> {
                 .push(format!("{} that the source does not have", count(older, "older offset")));
         }
         let defaults = &self.operator.broker.settings().topics;
-        let [here, there] = [ours.configs(), &other.configs[name].configs]
+        let [here, mut there] = [ours.configs(), &other.configs[name].configs]
             .map(|set| retention(&defaults.with(set)));
+        // The setting `keep` does not cover the cleanup policy, so the promotion copies ours.
+        if other.follows_policy_of(name) {
+            there = Retention { compacts: here.compacts, deletes: here.deletes, ..there };
+        }
         demotion.keeps_retention = here.stays(there, other.origin_of_retention(name));
         if demotion.keeps_retention {
             at_stake.push("its own retention and cleanup policy".to_owned());
@@ -248,9 +252,14 @@ impl OtherSite<'_> {
         if back.keeps {
             return SourceRetention::ForItsSite;
         }
-        let takes_ours =
-            self.survey.mirrored_from_here.contains(topic) && !back.own_retention.contains(topic);
+        let takes_ours = self.follows_policy_of(topic);
         if takes_ours { SourceRetention::TakesOurs } else { SourceRetention::ForTheTopic }
+    }
+
+    /// Whether the other site takes the cleanup policy that a topic has here.
+    fn follows_policy_of(&self, topic: &str) -> bool {
+        let follows = self.back.as_ref().is_some_and(|back| !back.own_retention.contains(topic));
+        follows && self.survey.mirrored_from_here.contains(topic)
     }
 }
 
