@@ -376,6 +376,13 @@ impl Sides {
             // A cut has lowered the offset, and no client.
             return self.newer_at_first_sight(ours);
         }
+        if last.newer == Newer::Unclear
+            && ours.origin == Origin::Earlier
+            && self.source > Some(ours.offset)
+        {
+            // A demotion since then has handed the group over, as a new coordinator would find.
+            return self.newer_at_first_sight(ours);
+        }
         if !is_same_commit && self.lowered_at > last.lowered_at {
             here = Move::Back;
         }

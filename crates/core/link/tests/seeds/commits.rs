@@ -48,6 +48,10 @@ impl Partition {
             "cut" => {
                 self.sides.here.as_mut().expect("a commit").offset = offset.expect("an offset");
             }
+            "demoted" => {
+                self.sides.is_mirror = true;
+                self.sides.here.as_mut().expect("a commit").origin = Origin::Earlier;
+            }
             "source" => self.sides.source = offset,
             "end" => self.sides.common_end = offset,
             "promoted" => self.sides.is_mirror = false,
@@ -152,6 +156,13 @@ fn a_new_coordinator_replaces_only_commits_from_before_a_demotion() {
     check("earlier 8, source 7", "8 7 Moved");
     check("earlier 8, earlier 2, source 8", "2 8 Conflict");
     check("earlier 150, source 130, round, cut 120", "130 130");
+}
+
+#[test]
+fn a_demotion_settles_what_a_site_has_found_unclear_after_its_outage() {
+    check("promoted, here 5, source 8", "5 8 Conflict");
+    check("promoted, here 5, source 8, round, demoted", "8 8");
+    check("promoted, here 8, here 2, source 8, round, demoted", "2 8 Conflict");
 }
 
 #[test]

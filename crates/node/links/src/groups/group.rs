@@ -137,10 +137,22 @@ impl<'a> Group<'a> {
         if let Ok(queues) = coordinator.queues(self.name) {
             self.is_share_group = true;
             for (id, queue) in queues {
-                let origin = queue.stored.claim_number().is_none().then_some(Origin::CopiedOrReset);
+                let origin = self.origin_of_queue(*id, &queue.stored);
                 self.add_commit(&queue.topic, id.partition.0, as_commit(queue), origin);
             }
         }
+    }
+
+    /// `None` if workers have moved the start of the queue.
+    fn origin_of_queue(&self, id: TopicPartition, stored: &Stored) -> Option<Origin> {
+        if stored.claim_number().is_none() {
+            return Some(Origin::CopiedOrReset);
+        }
+        // A leader saves a queue when the log start passes it, even if its workers have left. In a
+        // mirror, that start comes from the source.
+        let chain = self.metadata.partition(id)?;
+        let is_at_copied_start = chain.is_mirror() && stored.saved.start() <= chain.log_start();
+        is_at_copied_start.then_some(Origin::Copied)
     }
 
     /// Ignores a commit for a partition that is not of the link. Without an `origin`, a client has
