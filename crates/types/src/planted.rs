@@ -108,9 +108,27 @@ const OF_OVERLOAD: [(&str, &str); 6] = [
     ("memory-budget-ignored", "a node accepts any number of groups"),
 ];
 
+/// Bugs that only an application which moves between two sites shows.
+pub const OF_SECOND_SITE: [(&str, &str); 7] = [
+    ("schema-ids-shared", "two linked clusters give out the same schema ids"),
+    ("replaced-id-lost", "a failback forgets the id of a version that it replaces"),
+    ("demotion-takes-retention", "a demoted topic takes the shorter retention of its standby"),
+    ("old-deletions-followed", "a demoted topic deletes the records that its standby never had"),
+    ("switch-reverts-config", "a demoted topic takes the older configs of its standby"),
+    ("mirror-compacts-early", "a mirror compacts records that its source keeps"),
+    ("revocation-not-copied", "a standby keeps an ACL that its source has removed"),
+];
+
 /// The planted bugs that `walrus-simulation planted` must find, in groups, each with its effect.
-pub const OF_SIMULATION: [&[(&str, &str)]; 6] =
-    [&ONCE_REAL, &OF_NODES, &OF_COMPONENTS, &OF_DAMAGED_FILES, &OF_SCALE, &OF_OVERLOAD];
+pub const OF_SIMULATION: [&[(&str, &str)]; 7] = [
+    &ONCE_REAL,
+    &OF_NODES,
+    &OF_COMPONENTS,
+    &OF_DAMAGED_FILES,
+    &OF_SCALE,
+    &OF_OVERLOAD,
+    &OF_SECOND_SITE,
+];
 
 /// `WALRUS_PLANTED` names a bug that nodes cannot have.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

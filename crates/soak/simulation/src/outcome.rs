@@ -52,6 +52,7 @@ pub(crate) enum Rule {
     Healing,
     Erasure,
     NoFalseAlarm,
+    SchemasKeepMeaning,
     RunEnds,
     RunRepeats,
 }
@@ -132,6 +133,7 @@ impl fmt::Display for Rule {
             Self::Healing => "damage heals, or a finding names the way out",
             Self::Erasure => "deleted records leave the drives",
             Self::NoFalseAlarm => "without damage, nothing is quarantined or unproven",
+            Self::SchemasKeepMeaning => "a record decodes at each site as its writer meant",
             Self::RunEnds => "a run ends with an outcome",
             Self::RunRepeats => "a seed decides everything",
         })

@@ -35,7 +35,7 @@ pub(crate) use self::{
     offsets::{Committer, Position, bounds, commit_offsets, committed_offsets},
     producer::{Guarantee, Producer, Transactional},
     reading::{known_bounds, read_all, read_back, read_stable},
-    records::Record,
+    records::{Record, now},
     session::Session,
     workloads::{Role, describe_topics},
 };

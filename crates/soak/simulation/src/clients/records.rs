@@ -56,7 +56,7 @@ impl Compression {
 }
 
 /// The true time, which no fault changes on the machine of the clients.
-pub(super) fn now() -> TimestampMs {
+pub(crate) fn now() -> TimestampMs {
     let since = walrus_host::clock::wall().duration_since(UNIX_EPOCH).unwrap_or_default();
     TimestampMs(i64::try_from(since.as_millis()).expect("the simulated date is an ordinary one"))
 }
@@ -100,7 +100,7 @@ fn checksum(partition: i32, key: Option<&[u8]>, value: Option<&[u8]>) -> u64 {
 }
 
 impl Record {
-    pub(super) fn of(partition: i32, record: &records::Record<'_>) -> Self {
+    pub(crate) fn of(partition: i32, record: &records::Record<'_>) -> Self {
         Self {
             partition,
             offset: record.offset.0,

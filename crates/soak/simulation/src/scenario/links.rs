@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::application::Application;
+
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) struct Plan {
@@ -20,6 +22,7 @@ pub(crate) enum Story {
         pauses_ms: Vec<u64>,
     },
     Journey(Journey),
+    Application(Application),
 }
 
 /// A topic of the scene goes from one cluster to the other.

@@ -3,6 +3,7 @@
 //! A seed draws a scenario (`draw/`). A scenario is also a YAML file, so that one which has
 //! failed can be shrunk, kept as a test, and edited. Nothing here knows how it is played.
 
+pub(crate) mod application;
 mod configs;
 pub(crate) mod damage;
 mod draw;
@@ -21,7 +22,8 @@ use serde::{Deserialize, Serialize};
 use walrus_types::NodeId;
 
 use self::{
-    faults::Fault, operations::Operation, scenes::Scene, triggers::Trigger, workloads::Workload,
+    faults::Fault, links::Story, operations::Operation, scenes::Scene, triggers::Trigger,
+    workloads::Workload,
 };
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -80,6 +82,22 @@ pub(crate) enum Action {
     Fault(Fault),
     Operation(Operation),
     Scene(Scene),
+}
+
+impl Scenario {
+    /// Whether a scene moves an application between two sites.
+    pub(crate) fn has_application(&self) -> bool {
+        self.events.iter().any(|event| match &event.action {
+            Action::Scene(Scene::Link { link }) => matches!(link.story, Story::Application(_)),
+            _ => false,
+        })
+    }
+
+    pub(crate) fn has_clock_jump(&self) -> bool {
+        let is_jump =
+            |event: &Event| matches!(event.action, Action::Fault(Fault::ClockJump { .. }));
+        self.events.iter().any(is_jump)
+    }
 }
 
 impl Event {

@@ -9,7 +9,7 @@ use std::{collections::BTreeSet, ops::RangeInclusive};
 use anyhow::{Result, ensure};
 use serde_json::Value;
 
-use super::Scenario;
+use super::{Action, Scenario, application::REGISTRY_PORT, scenes::Scene, workloads::Kind};
 
 const NODES_MAX: u8 = 32;
 const RUN_MS: RangeInclusive<u64> = 0..=86_400_000;
@@ -33,6 +33,7 @@ const RANGES: &[(&str, RangeInclusive<u64>)] = &[
     ("every-ms", SPAN_MS),
     ("pause-ms", SPAN_MS),
     ("pauses-ms", SPAN_MS),
+    ("link-back-after-ms", SPAN_MS),
     // A node makes a smaller ring 8 MiB large.
     ("wal-ring-kib", (8 << 10)..=(1 << 20)),
     // A leader remembers five batches of each producer.
@@ -69,7 +70,33 @@ impl Scenario {
             let name = &workload.name;
             ensure!(workloads.insert(name), "two workloads are called {name}");
         }
+        if self.has_application() {
+            self.check_room_for_application()?;
+        }
         check_by_name(&serde_json::to_value(self)?, "", "", &topics)
+    }
+
+    /// Rejects what the story `application` of a link cannot be played with.
+    pub(super) fn check_room_for_application(&self) -> Result<()> {
+        let port = self.cluster.settings.get("registry.port");
+        ensure!(
+            port == Some(&REGISTRY_PORT.to_string()),
+            "the story application needs the setting registry.port: '{REGISTRY_PORT}'"
+        );
+        let has_administrator =
+            self.workloads.iter().any(|workload| matches!(workload.kind, Kind::Administrator(_)));
+        ensure!(
+            !has_administrator,
+            "the story application would overwrite the users and quotas of the administrator"
+        );
+        ensure!(
+            !self.has_clock_jump(),
+            "the story application cannot judge retention and group offsets after a clock jump"
+        );
+        let links = self.events.iter();
+        let links = links.filter(|event| matches!(event.action, Action::Scene(Scene::Link { .. })));
+        ensure!(links.count() == 1, "the story application must be the only scene of links");
+        Ok(())
     }
 }
 

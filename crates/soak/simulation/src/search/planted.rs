@@ -2,21 +2,33 @@
 
 use std::{
     env, fmt,
+    path::Path,
     sync::atomic::{AtomicBool, Ordering},
     time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, Result, ensure};
 use walrus_types::{
-    planted::{OF_DAMAGED_FILES, OF_SIMULATION},
+    planted::{OF_DAMAGED_FILES, OF_SECOND_SITE, OF_SIMULATION},
     time::short_span,
 };
 
 use super::{child, source::Source, workers::Workers};
-use crate::outcome::Rule;
+use crate::{outcome::Rule, scenario::Scenario};
 
 /// The environment variable that enables a planted bug.
 pub(super) const VARIABLE: &str = "WALRUS_PLANTED";
+
+/// The kept scenarios that are written for these bugs. Each is played before any seed.
+const SCENARIOS: [(&str, &[&str]); 4] = [
+    ("a-failback-keeps-the-meaning-of-each-schema-id", &["schema-ids-shared", "replaced-id-lost"]),
+    ("a-switch-to-a-small-standby-deletes-nothing", &["demotion-takes-retention"]),
+    (
+        "a-switch-to-a-late-standby-deletes-nothing",
+        &["old-deletions-followed", "revocation-not-copied"],
+    ),
+    ("a-mirror-obeys-no-older-config", &["switch-reverts-config", "mirror-compacts-early"]),
+];
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Bug {
@@ -29,20 +41,20 @@ pub(crate) struct Bug {
 pub(crate) struct Hunt {
     found: Option<Found>,
     runs: u64,
-    /// The seeds that also fail without the bug. They prove nothing about it.
-    failing_anyway: Vec<u64>,
+    /// The runs that also fail without the bug. They prove nothing about it.
+    failing_anyway: Vec<Source>,
     took: Duration,
 }
 
 #[derive(Debug)]
 struct Found {
-    seed: u64,
+    source: Source,
     rule: Rule,
 }
 
 enum Trial {
     Passed,
-    FailsAnyway(u64),
+    FailsAnyway(Source),
     Found(Found),
 }
 
@@ -80,19 +92,26 @@ impl Bug {
         })
     }
 
-    /// Starts seeds from 1 on, until one finds the bug or `time` has passed.
+    /// Plays the scenario of the bug, and then seeds from 1 on, until one finds the bug or `time` has passed.
     pub(crate) fn hunt(self, workers: &Workers, time: Duration) -> Result<Hunt> {
         let began = Instant::now();
-        let is_found = AtomicBool::new(false);
+        let mut hunt = Hunt::default();
+        if let Some(source) = self.scenario() {
+            hunt.add(self.try_out(source)?);
+        }
+        let is_found = AtomicBool::new(hunt.is_found());
         let is_due = |seed: &u64| *seed == 1 || began.elapsed() < time;
         let seeds =
             (1..=u64::MAX).take_while(|seed| is_due(seed) && !is_found.load(Ordering::Relaxed));
+        let needs_damage = self.is_among(&OF_DAMAGED_FILES);
+        let needs_application = self.is_among(&OF_SECOND_SITE);
+        let seeds =
+            seeds.filter(|seed| !needs_application || Scenario::of_seed(*seed).has_application());
         let play = |seed: u64| -> Result<Trial> {
-            let trial = self.try_seed(seed)?;
+            let trial = self.try_out(Source::of_seed(seed, needs_damage))?;
             is_found.fetch_or(matches!(trial, Trial::Found(_)), Ordering::Relaxed);
             Ok(trial)
         };
-        let mut hunt = Hunt::default();
         workers.run(seeds, play, |trial| {
             hunt.add(trial);
             Ok(())
@@ -101,16 +120,24 @@ impl Bug {
         Ok(hunt)
     }
 
-    fn try_seed(self, seed: u64) -> Result<Trial> {
-        let needs_damage = OF_DAMAGED_FILES.iter().any(|(name, _effect)| *name == self.name);
-        let source = Source::of_seed(seed, needs_damage);
+    fn is_among(self, bugs: &[(&str, &str)]) -> bool {
+        bugs.iter().any(|(name, _effect)| *name == self.name)
+    }
+
+    fn scenario(self) -> Option<Source> {
+        let (name, _bugs) = SCENARIOS.iter().find(|(_name, bugs)| bugs.contains(&self.name))?;
+        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios");
+        Some(Source::File(directory.join(format!("{name}.yaml"))))
+    }
+
+    fn try_out(self, source: Source) -> Result<Trial> {
         let Some(failure) = child::play_with_bug(&source, self.name)?.failure else {
             return Ok(Trial::Passed);
         };
         if child::play(&source)?.failure.is_some() {
-            return Ok(Trial::FailsAnyway(seed));
+            return Ok(Trial::FailsAnyway(source));
         }
-        Ok(Trial::Found(Found { seed, rule: failure.rule }))
+        Ok(Trial::Found(Found { source, rule: failure.rule }))
     }
 }
 
@@ -123,10 +150,10 @@ impl Hunt {
         self.runs += 1;
         match trial {
             Trial::Passed => {}
-            Trial::FailsAnyway(seed) => self.failing_anyway.push(seed),
+            Trial::FailsAnyway(source) => self.failing_anyway.push(source),
             // The lowest seed counts, so that the result does not depend on the number of workers.
             Trial::Found(found) => {
-                if self.found.as_ref().is_none_or(|earlier| found.seed < earlier.seed) {
+                if self.found.as_ref().is_none_or(|earlier| found.source < earlier.source) {
                     self.found = Some(found);
                 }
             }
@@ -137,13 +164,13 @@ impl Hunt {
 impl fmt::Display for Hunt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.found {
-            Some(Found { seed, rule }) => write!(f, "found by seed {seed}, rule \"{rule}\"")?,
+            Some(Found { source, rule }) => write!(f, "found by {source}, rule \"{rule}\"")?,
             None => write!(f, "NOT FOUND")?,
         }
-        write!(f, " ({} seeds in {})", self.runs, short_span(self.took))?;
+        write!(f, " ({} runs in {})", self.runs, short_span(self.took))?;
         if let Some(lowest) = self.failing_anyway.iter().min() {
             let count = self.failing_anyway.len();
-            write!(f, "; seeds that also fail without the bug: {count}, such as {lowest}")?;
+            write!(f, "; runs that also fail without the bug: {count}, such as {lowest}")?;
         }
         Ok(())
     }
@@ -164,13 +191,21 @@ mod tests {
     }
 
     #[test]
+    fn each_bug_of_a_second_site_has_a_scenario_with_an_application() {
+        for (name, _effect) in OF_SECOND_SITE {
+            let source = Bug::named(name).unwrap().scenario().unwrap();
+            assert!(source.scenario().unwrap().has_application(), "{name}");
+        }
+    }
+
+    #[test]
     fn a_bug_is_found_by_the_lowest_seed_that_passes_without_it() {
         let mut hunt = Hunt::default();
         hunt.add(Trial::Passed);
-        hunt.add(Trial::FailsAnyway(2));
+        hunt.add(Trial::FailsAnyway(Source::Seed(2)));
         assert!(!hunt.is_found());
         for seed in [4, 3, 5] {
-            hunt.add(Trial::Found(Found { seed, rule: Rule::History }));
+            hunt.add(Trial::Found(Found { source: Source::Seed(seed), rule: Rule::History }));
         }
         assert!(hunt.to_string().starts_with("found by seed 3,"), "{hunt}");
     }

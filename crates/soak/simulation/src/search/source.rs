@@ -7,7 +7,7 @@ use anyhow::Result;
 use super::file;
 use crate::scenario::Scenario;
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Source {
     Seed(u64),
     /// A seed with `--damage`.

@@ -10,7 +10,7 @@ use std::{
 
 use bytes::Bytes;
 use walrus_checker::entry::{Promise, Span};
-use walrus_types::{Sequence, TopicId, batch, marker::Producer as Identity};
+use walrus_types::{Sequence, TimestampMs, TopicId, batch, marker::Producer as Identity};
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
@@ -134,8 +134,19 @@ impl Producer {
         key: Option<&str>,
         value: Option<&[u8]>,
     ) -> Result<i64, Error> {
+        self.send_at(partition, key, value, records::now()).await
+    }
+
+    /// Like [`Producer::send`], for a record with this timestamp.
+    pub(crate) async fn send_at(
+        &mut self,
+        partition: i32,
+        key: Option<&str>,
+        value: Option<&[u8]>,
+        timestamp: TimestampMs,
+    ) -> Result<i64, Error> {
         let key = key.map(str::to_owned);
-        let draft = Draft { key, value: value.map(<[u8]>::to_vec), timestamp: records::now() };
+        let draft = Draft { key, value: value.map(<[u8]>::to_vec), timestamp };
         self.enqueue(partition, &[draft]);
         self.flush().await?;
         Ok(self.acked_at[&partition])

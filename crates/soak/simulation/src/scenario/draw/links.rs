@@ -38,7 +38,7 @@ fn journey(dice: &mut Dice<'_>) -> Journey {
     }
 }
 
-fn trouble(dice: &mut Dice<'_>) -> Trouble {
+pub(super) fn trouble(dice: &mut Dice<'_>) -> Trouble {
     let position = if dice.random.one_in(4) { None } else { Some(dice.random.index(3)) };
     let harm = match dice.random.below(5) {
         0 => Harm::Kill { position },

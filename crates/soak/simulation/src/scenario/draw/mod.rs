@@ -3,6 +3,7 @@
 //! Each seed uses only some kinds of faults and features. If every run had all of them, each would
 //! be too rare to meet itself again, and some would hide others.
 
+mod application;
 mod damage;
 mod dice;
 mod faults;
@@ -77,6 +78,7 @@ impl Scenario {
         scenario.cluster.settings.insert("compaction.threads".to_owned(), threads.to_owned());
         let damage = damage::draw_events(&scenario);
         scenario.events.extend(damage);
+        application::add_to(&mut scenario);
         scenario.events.sort_by_key(|event| event.at_ms);
         scenario
     }

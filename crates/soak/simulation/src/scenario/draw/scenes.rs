@@ -191,7 +191,7 @@ mod tests {
             }
             seeds += u32::from(has_scene);
         }
-        assert!((300..500).contains(&seeds), "{seeds}");
+        assert!((350..550).contains(&seeds), "{seeds}");
         assert!(kinds.len() >= 14, "{}", kinds.len());
     }
 

@@ -2,12 +2,9 @@
 //!
 //! The steps are those of `docs/second-site.md`.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, slice::from_ref};
 
-use walrus_admin_api::{
-    link::{LinkAction, LinkPlan},
-    plan::Wanted,
-};
+use walrus_admin_api::link::{LinkAction, LinkPlan};
 
 use super::{
     compare,
@@ -17,7 +14,6 @@ use super::{
     witness::{GROUP, Witness},
 };
 use crate::{
-    operator::admin,
     outcome::{Failure, Rule},
     scenario::{
         Topic,
@@ -104,17 +100,9 @@ impl Leg<'_> {
         witness.work(&link.source).await?;
         witness.leave(&link.source).await?;
         if let Some(back) = self.back {
-            back.demote(topic).await?;
+            back.demote(from_ref(topic)).await?;
         }
-        // As in `walrusctl`, the plain request takes over if the cluster accepts no operation.
-        if link.here.is_main() {
-            let topics = vec![topic.name.clone()];
-            let wanted = Wanted::Promote { link: link.name.clone(), topics, quiet_ms: 0 };
-            if Box::pin(admin::try_out(run, &wanted)).await?.is_some() {
-                run.count("links: promotions as operations", 1);
-            }
-        }
-        link.change(&LinkAction::Promote { quiet_ms: 0 }, topic).await?;
+        link.promote(from_ref(topic)).await?;
         let cuts = link.cuts(topic).await?;
         let ends = link.source.ends(topic, Isolation::Uncommitted).await?;
         // A source that is not demoted may still get the repetition of a marker.
@@ -124,7 +112,7 @@ impl Leg<'_> {
         }
         compare::topic(link, topic).await?;
         witness.read_back(&link.here).await?;
-        self.copy_commits(witness).await?;
+        witness.await_commits(link).await?;
         self.check_commits(witness, &witness.commits, &cuts).await?;
         run.happened("links: promotion");
         Ok(())
@@ -133,7 +121,7 @@ impl Leg<'_> {
     async fn fail_over(&self, trip: Trip, witness: &mut Witness<'_>) -> Result<(), Failure> {
         let Self { sites, topic, link, .. } = *self;
         let run = &link.here.run;
-        self.copy_commits(witness).await?;
+        witness.await_commits(link).await?;
         let copied_commits = witness.commits.clone();
         witness.work(&link.source).await?;
         witness.leave(&link.source).await?;
@@ -147,7 +135,7 @@ impl Leg<'_> {
         }
         let stable_ends = link.here.ends(topic, Isolation::Committed).await?;
         let ends = link.here.ends(topic, Isolation::Uncommitted).await?;
-        let plan = link.change(&LinkAction::Failover, topic).await?;
+        let plan = link.change(&LinkAction::Failover, from_ref(topic)).await?;
         let cuts = link.cuts(topic).await?;
         let planned = planned_ends(&plan, topic);
         if !covers(&cuts, &planned) || !covers(&cuts, &ends) {
@@ -167,29 +155,12 @@ impl Leg<'_> {
         drop(parted);
 
         if let Some(back) = self.back {
-            back.demote(topic).await?;
+            back.demote(from_ref(topic)).await?;
             // Outcomes may differ from the first transaction on that was open in the mirror.
             back.rewind(topic, &stable_ends).await?;
             run.happened("links: failback");
         }
         Ok(())
-    }
-
-    /// Waits until the destination has the last commit of the group.
-    async fn copy_commits(&self, witness: &Witness<'_>) -> Result<(), Failure> {
-        if !witness.are_commits_ordered {
-            return Ok(());
-        }
-        let Self { topic, link, .. } = *self;
-        // After a failback the destination may still have a greater offset from before the rewind.
-        let attempt = async || {
-            let found = link.here.commits(GROUP, topic).await.map_err(|failure| failure.what)?;
-            if found == witness.commits {
-                return Ok(());
-            }
-            Err(format!("it has {found:?}, and not {:?}", witness.commits))
-        };
-        link.until(&format!("it has copied the offsets of {GROUP}"), attempt).await
     }
 
     /// The group skips no record at the destination, and repeats none before the offsets `least`.

@@ -1,23 +1,27 @@
 //! One link, and the requests that `walrusctl link` sends for it.
 
-use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
+use std::{cell::RefCell, collections::BTreeMap, rc::Rc, slice::from_ref};
 
 use walrus_admin_api::{
     Code,
-    link::{LinkAction, LinkList, LinkPartition, LinkPlan, LinkRequest},
+    link::{LinkAction, LinkList, LinkPartition, LinkPlan, LinkRequest, LinkStatus},
+    plan::Wanted,
 };
-use walrus_admin_client::{Client, ClientError};
+use walrus_admin_client::ClientError;
+use walrus_metadata::link::REGISTRY;
 use walrus_types::Offset;
 
 use super::site::{Offsets, Site};
 use crate::{
     node::{CLIENT_PORT, Node},
-    operator::act::eventually,
+    operator::{act::eventually, admin},
     outcome::{Failure, Rule},
-    scenario::{Topic, workloads::Isolation},
+    scenario::{Topic, application::REGISTRY_PORT, workloads::Isolation},
 };
 
 const ROUTE: &str = "/v1/links";
+
+pub(super) type Settings = BTreeMap<String, String>;
 
 pub(super) struct Link {
     pub(super) name: String,
@@ -26,27 +30,49 @@ pub(super) struct Link {
     pub(super) source: Site,
     /// The nodes in its setting `source`.
     brokers: RefCell<Vec<Rc<Node>>>,
+    has_registry: bool,
 }
 
 impl Link {
     /// A link of the first site that copies these topics of the second one, with all groups.
     pub(super) async fn create(sites: [&Site; 2], topics: &[Topic]) -> Result<Self, Failure> {
-        let [here, source] = sites.map(Site::clone);
-        let brokers = source.cluster.nodes();
-        let names: Vec<_> = topics.iter().map(|topic| topic.name.as_str()).collect();
-        let mut settings = source_setting(&brokers);
-        settings.insert("topics".to_owned(), names.join(","));
-        let name = format!("from-{}", source.name);
-        let link = Self { name, here, source, brokers: RefCell::new(brokers) };
-        let action = LinkAction::Create { settings };
-        link.until("it is created", async || link.attempt(&action, None).await).await?;
+        let link = Self::between(sites, false);
+        link.establish(topics, &Settings::new()).await?;
         Ok(link)
+    }
+
+    /// The same for a link that also copies the registry, and has these further settings.
+    pub(super) async fn create_with_registry(
+        sites: [&Site; 2],
+        topics: &[Topic],
+        further: &Settings,
+    ) -> Result<Self, Failure> {
+        let link = Self::between(sites, true);
+        link.establish(topics, further).await?;
+        Ok(link)
+    }
+
+    fn between(sites: [&Site; 2], has_registry: bool) -> Self {
+        let [here, source] = sites.map(Site::clone);
+        let brokers = RefCell::new(source.cluster.nodes());
+        Self { name: format!("from-{}", source.name), here, source, brokers, has_registry }
+    }
+
+    async fn establish(&self, topics: &[Topic], further: &Settings) -> Result<(), Failure> {
+        let attempt = async || {
+            let mut settings = addresses(&self.brokers.borrow(), self.has_registry);
+            settings.insert("topics".to_owned(), names(topics).join(","));
+            settings.extend(further.clone());
+            self.attempt(&LinkAction::Create { settings }, &[]).await
+        };
+        self.until("it is created", attempt).await?;
+        Ok(())
     }
 
     /// Deletes the link, and its topics in the cluster that has it.
     pub(super) async fn remove(&self, topics: &[Topic]) -> Result<(), Failure> {
         let attempt = async || {
-            let Err(why) = self.send(&LinkAction::Delete, None).await else { return Ok(()) };
+            let Err(why) = self.send(&LinkAction::Delete, &[]).await else { return Ok(()) };
             if why.refusal().is_some_and(|error| error.code == Code::NotFound) {
                 return Ok(());
             }
@@ -63,19 +89,40 @@ impl Link {
         Ok(())
     }
 
-    /// Repeats a request for a topic until the cluster has carried it out. Returns its plan.
+    /// Repeats a request for these topics until the cluster has carried it out. Returns its plan.
     pub(super) async fn change(
         &self,
         action: &LinkAction,
-        topic: &Topic,
+        topics: &[Topic],
     ) -> Result<LinkPlan, Failure> {
-        let wanted = format!("it accepts {action:?} for {}", topic.name);
-        self.until(&wanted, async || self.attempt(action, Some(topic)).await).await
+        let wanted = format!("it accepts {action:?} for {}", names(topics).join(", "));
+        self.until(&wanted, async || self.attempt(action, topics).await).await
     }
 
-    /// Makes a topic a mirror, and waits until all its partitions are.
-    pub(super) async fn demote(&self, topic: &Topic) -> Result<(), Failure> {
-        self.change(&LinkAction::Demote, topic).await?;
+    /// As in `walrusctl`, the plain request takes over if the cluster accepts no operation.
+    pub(super) async fn promote(&self, topics: &[Topic]) -> Result<(), Failure> {
+        if self.here.is_main() {
+            let run = &self.here.run;
+            let link = self.name.clone();
+            let wanted = Wanted::Promote { link, topics: names(topics), quiet_ms: 0 };
+            if Box::pin(admin::try_out(run, &wanted)).await?.is_some() {
+                run.count("links: promotions as operations", 1);
+            }
+        }
+        self.change(&LinkAction::Promote { quiet_ms: 0 }, topics).await?;
+        Ok(())
+    }
+
+    /// Makes these topics mirrors, and waits until all their partitions are.
+    pub(super) async fn demote(&self, topics: &[Topic]) -> Result<(), Failure> {
+        self.change(&LinkAction::Demote, topics).await?;
+        for topic in topics {
+            self.await_demotion(topic).await?;
+        }
+        Ok(())
+    }
+
+    async fn await_demotion(&self, topic: &Topic) -> Result<(), Failure> {
         let attempt = async || {
             let partitions = self.partitions(topic).await?;
             match partitions.iter().find(|partition| !partition.is_mirror) {
@@ -111,7 +158,7 @@ impl Link {
                     let offset = Offset(*equal_end);
                     let action =
                         LinkAction::Rewind { partition: *partition, offset, end: Offset(end) };
-                    self.attempt(&action, Some(topic)).await?;
+                    self.attempt(&action, from_ref(topic)).await?;
                     self.here.run.happened("links: rewind");
                 }
                 Ok(())
@@ -119,6 +166,28 @@ impl Link {
             self.until(&format!("{}/{partition} is rewound", topic.name), attempt).await?;
         }
         Ok(())
+    }
+
+    /// Plans a rewind to `equal_end`. Returns an earlier offset if the plan says that the records
+    /// from there on have to be saved, because the rewind cannot keep them.
+    pub(super) async fn plan_rewind(
+        &self,
+        topic: &Topic,
+        partition: i32,
+        equal_end: i64,
+    ) -> Result<Option<i64>, Failure> {
+        let attempt = async || {
+            let ends = self.here.ends(topic, Isolation::Uncommitted).await;
+            let end = Offset(ends.map_err(|failure| failure.what)?[&partition]);
+            let action = LinkAction::Rewind { partition, offset: Offset(equal_end), end };
+            let request = LinkRequest::new(self.name.clone(), action, vec![topic.name.clone()]);
+            let request = LinkRequest { dry_run: true, ..request };
+            let planned = Box::pin(self.here.admin().send::<LinkPlan>(ROUTE, &request)).await;
+            planned.map_err(|why| why.to_string())
+        };
+        let wanted = format!("it has planned the rewind of {}/{partition}", topic.name);
+        let plan = self.until(&wanted, attempt).await?;
+        Ok(plan.save_from.map(|offset| offset.0))
     }
 
     /// Waits until the mirror has all that the source has now. Returns false if a partition is
@@ -174,21 +243,33 @@ impl Link {
         Err(failure.rule.broken(format!("{}\n{status}", failure.what)))
     }
 
-    /// Alters the link if all the brokers that it names were replaced.
-    async fn follow_source(&self) -> Result<(), String> {
-        if self.brokers.borrow().iter().any(|node| !node.is_retired()) {
+    /// Alters the link if all the brokers that it names were replaced, or its registry was.
+    pub(super) async fn follow_source(&self) -> Result<(), String> {
+        let lacks_brokers = self.brokers.borrow().iter().all(|node| node.is_retired());
+        let lacks_registry = self.has_registry && self.brokers.borrow()[0].is_retired();
+        if !lacks_brokers && !lacks_registry {
             return Ok(());
         }
         let brokers = self.source.cluster.nodes();
-        self.attempt(&LinkAction::Alter { settings: source_setting(&brokers) }, None).await?;
+        let settings = addresses(&brokers, self.has_registry);
+        if let Err(why) = self.send(&LinkAction::Alter { settings }, &[]).await
+            && why.refusal().is_none_or(|error| error.code != Code::NotFound)
+        {
+            return Err(why.to_string());
+        }
+        // A link that does not exist yet is created with these nodes.
         self.brokers.replace(brokers);
         Ok(())
     }
 
-    async fn partitions(&self, topic: &Topic) -> Result<Vec<LinkPartition>, String> {
+    pub(super) async fn status(&self) -> Result<LinkStatus, String> {
         let links = self.list().await?.items;
         let link = links.into_iter().find(|link| link.link == self.name);
-        let topics = link.ok_or("the status does not have the link")?.topics;
+        link.ok_or_else(|| "the status does not have the link".to_owned())
+    }
+
+    async fn partitions(&self, topic: &Topic) -> Result<Vec<LinkPartition>, String> {
+        let topics = self.status().await?.topics;
         let linked = topics.into_iter().find(|linked| linked.sum.topic == topic.name);
         let partitions = linked.ok_or("the status does not have the topic")?.partitions;
         if i32::try_from(partitions.len()) != Ok(topic.partitions) {
@@ -198,42 +279,41 @@ impl Link {
     }
 
     async fn list(&self) -> Result<LinkList, String> {
-        Box::pin(self.client().get(ROUTE)).await.map_err(|why| why.to_string())
+        Box::pin(self.here.admin().get(ROUTE)).await.map_err(|why| why.to_string())
     }
 
-    async fn attempt(
-        &self,
-        action: &LinkAction,
-        topic: Option<&Topic>,
-    ) -> Result<LinkPlan, String> {
-        let plan = self.send(action, topic).await.map_err(|why| why.to_string())?;
+    async fn attempt(&self, action: &LinkAction, topics: &[Topic]) -> Result<LinkPlan, String> {
+        let plan = self.send(action, topics).await.map_err(|why| why.to_string())?;
         if plan.is_done { Ok(plan) } else { Err(plan.waits_for.join("; ")) }
     }
 
-    async fn send(
+    pub(super) async fn send(
         &self,
         action: &LinkAction,
-        topic: Option<&Topic>,
+        topics: &[Topic],
     ) -> Result<LinkPlan, ClientError> {
-        let topics = topic.map(|topic| topic.name.clone()).into_iter().collect();
-        let request = LinkRequest::new(self.name.clone(), action.clone(), topics);
-        Box::pin(self.client().send(ROUTE, &request)).await
-    }
-
-    /// Each request begins at another node, so that one which is cut off cannot answer them all.
-    fn client(&self) -> Client {
-        let usual = self.here.cluster.admin();
-        let mut endpoints = usual.endpoints().to_vec();
-        let first = self.here.run.world.new_random().index(endpoints.len());
-        endpoints.rotate_left(first);
-        Client::new(endpoints, usual.answer_max())
+        let request = LinkRequest::new(self.name.clone(), action.clone(), names(topics));
+        Box::pin(self.here.admin().send(ROUTE, &request)).await
     }
 }
 
-fn source_setting(brokers: &[Rc<Node>]) -> BTreeMap<String, String> {
+/// The settings that name nodes of the source. The first node serves the registry.
+fn addresses(brokers: &[Rc<Node>], has_registry: bool) -> Settings {
     let address = |node: &Rc<Node>| format!("{}:{CLIENT_PORT}", node.machine.address());
     let addresses: Vec<_> = brokers.iter().map(address).collect();
-    BTreeMap::from([("source".to_owned(), addresses.join(","))])
+    let mut settings = Settings::from([("source".to_owned(), addresses.join(","))]);
+    if has_registry {
+        settings.insert(REGISTRY.to_owned(), registry_url(&brokers[0]));
+    }
+    settings
+}
+
+pub(super) fn registry_url(node: &Node) -> String {
+    format!("http://{}:{REGISTRY_PORT}", node.machine.address())
+}
+
+fn names(topics: &[Topic]) -> Vec<String> {
+    topics.iter().map(|topic| topic.name.clone()).collect()
 }
 
 /// One line for each partition, each group whose offsets are not current, and each finding.

@@ -1,8 +1,9 @@
 //! Links between the main cluster and a second one, through the admin API.
 //!
 //! ```text
-//!  mirror, journey     the two stories
-//!  witness, ledger     the clients of a journey, and what they were promised
+//!  mirror, journey     two stories about records and group offsets
+//!  application/        the story that also has schemas, retention, configs, a queue and access
+//!  witness, ledger     the clients of one topic, and what they were promised
 //!  compare             a mirror against its source
 //!  link, site          the requests to one link and to one cluster
 //!  troubles            the faults of the second cluster, and those between the clusters
@@ -10,6 +11,7 @@
 //!
 //! The scene does not take `Run::stage`, so each of its waits outlasts the other events.
 
+mod application;
 mod compare;
 mod journey;
 mod ledger;
@@ -42,6 +44,7 @@ impl Plan {
             match &self.story {
                 Story::Mirror { pauses_ms } => Box::pin(mirror::play(&sites, pauses_ms)).await,
                 Story::Journey(journey) => Box::pin(journey.play(&sites)).await,
+                Story::Application(application) => Box::pin(application.play(&sites)).await,
             }
         };
         // A trouble that still lasts ends when its future is dropped.

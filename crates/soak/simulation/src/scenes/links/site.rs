@@ -1,11 +1,13 @@
 //! One of the two clusters, as a Kafka client sees it. Each method outlasts the faults.
 
-use std::{collections::BTreeMap, rc::Rc};
+use std::{collections::BTreeMap, rc::Rc, sync::Arc};
 
 use tokio::time::timeout;
+use walrus_admin_client::Client;
+use walrus_metadata::Metadata;
 
 use crate::{
-    clients::{Error, Record, Session, bounds, committed_offsets, read_all},
+    clients::{Error, Record, Session, bounds, committed_offsets, known_bounds, read_all},
     cluster::Cluster,
     operator::act::{eventually, wait_max},
     outcome::{Failure, Rule},
@@ -37,6 +39,30 @@ impl Site {
         Session::new(&self.run, &self.cluster, &self.client_name())
     }
 
+    /// Each request begins at another node, so that one which is cut off cannot answer them all.
+    pub(super) fn admin(&self) -> Client {
+        let usual = self.cluster.admin();
+        let mut endpoints = usual.endpoints().to_vec();
+        let first = self.run.world.new_random().index(endpoints.len());
+        endpoints.rotate_left(first);
+        Client::new(endpoints, usual.answer_max())
+    }
+
+    /// The newest metadata, for an attempt that is repeated.
+    pub(super) async fn metadata(&self) -> Result<Arc<Metadata>, String> {
+        self.cluster.metadata().await.ok_or_else(|| format!("no node of {} serves", self.name))
+    }
+
+    /// Repeats an attempt until it succeeds. `wanted` says what the site then does or has.
+    pub(super) async fn until<T>(
+        &self,
+        wanted: &str,
+        attempt: impl AsyncFnMut() -> Result<T, String>,
+    ) -> Result<T, Failure> {
+        let wanted = format!("{} {wanted}", self.name);
+        Box::pin(eventually(&self.run, Rule::OperationsEnd, &wanted, attempt)).await
+    }
+
     fn client_name(&self) -> String {
         format!("the scene of links at {}", self.name)
     }
@@ -66,6 +92,18 @@ impl Site {
         let mut session = self.session();
         let asking = session.persist(async |session| ends_once(session, topic, isolation).await);
         self.in_time(&format!("list the offsets of {}", topic.name), Box::pin(asking)).await
+    }
+
+    /// The log start offsets.
+    pub(super) async fn starts(&self, topic: &Topic) -> Result<Offsets, Failure> {
+        let mut session = self.session();
+        let mut starts = Offsets::new();
+        for partition in 0..topic.partitions {
+            let asking = known_bounds(&mut session, &topic.name, partition, Isolation::Uncommitted);
+            let what = format!("list the offsets of {}", topic.name);
+            starts.insert(partition, self.in_time(&what, Box::pin(asking)).await?.start);
+        }
+        Ok(starts)
     }
 
     /// Makes one attempt to see that each partition has reached its `wanted` offset.
@@ -117,14 +155,12 @@ impl Site {
 
     pub(super) async fn create(&self, topic: &Topic) -> Result<(), Failure> {
         let attempt = async || self.cluster.try_create(topic).await;
-        let wanted = format!("{} has created {}", self.name, topic.name);
-        eventually(&self.run, Rule::OperationsEnd, &wanted, attempt).await
+        self.until(&format!("has created {}", topic.name), attempt).await
     }
 
     pub(super) async fn delete(&self, topic: &Topic) -> Result<(), Failure> {
-        let wanted = format!("{} has deleted {}", self.name, topic.name);
         let attempt = async || self.cluster.try_delete(&topic.name).await;
-        eventually(&self.run, Rule::OperationsEnd, &wanted, attempt).await
+        self.until(&format!("has deleted {}", topic.name), attempt).await
     }
 }
 

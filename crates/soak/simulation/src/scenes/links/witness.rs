@@ -1,23 +1,25 @@
-//! The clients of a journey: an idempotent producer, a transactional one, and a group's commits.
+//! The clients of one topic: an idempotent producer, a transactional one, and a group's commits.
 //!
 //! They do not write the history, because its checker knows one log for each partition.
 
 use std::collections::BTreeMap;
 
-use walrus_types::chance::Chance;
+use walrus_types::{TimestampMs, chance::Chance};
 
 use super::{
-    ledger::{Fate, Ledger},
+    ledger::{Fate, Gaps, Ledger, Written},
+    link::Link,
     site::{Offsets, Site},
 };
 use crate::{
-    clients::{Committer, Error, Guarantee, Position, Producer, Transactional, commit_offsets},
+    clients::{
+        Committer, Error, Guarantee, Position, Producer, Record, Transactional, commit_offsets,
+    },
     operator::act::{eventually, sleep_ms},
     outcome::{Failure, Rule},
     run::Run,
     scenario::{
-        Action, Event, Topic,
-        faults::Fault,
+        Topic,
         workloads::{Isolation, TransactionProtocol},
     },
 };
@@ -26,8 +28,14 @@ pub(super) const GROUP: &str = "travellers";
 /// A demotion and a promotion wait this long for a transaction that was left open.
 const TRANSACTION_MS: i32 = 4000;
 
+/// A compacted topic has so few keys that most records replace one.
+const KEYS: u64 = 3;
+/// The number of old records in each partition.
+const HISTORY_RECORDS: u64 = 3;
+
+#[derive(Clone)]
 pub(super) struct Witness<'a> {
-    topic: &'a Topic,
+    pub(super) topic: &'a Topic,
     random: Chance,
     ledgers: BTreeMap<i32, Ledger>,
     /// The number of records that it has sent.
@@ -39,19 +47,32 @@ pub(super) struct Witness<'a> {
     /// Whether a link can know that `commits` are the newest. It cannot with a wrong clock, or if a
     /// commit without a response may arrive after a later one.
     pub(super) are_commits_ordered: bool,
+    /// With an id, values are Avro strings in the format of Confluent's serializers.
+    pub(super) schema_id: Option<i32>,
+    /// By the number of a cluster: the offsets before which it need not have any record.
+    starts: BTreeMap<u8, Offsets>,
+    pub(super) compaction: Compaction,
+}
+
+/// Which records may replace older ones with their key.
+#[derive(Clone)]
+pub(super) enum Compaction {
+    Before(Offsets),
+    All,
 }
 
 /// A record with its acknowledgement.
 struct Acked {
     partition: i32,
     offset: i64,
-    value: String,
+    key: Option<String>,
+    value: Vec<u8>,
 }
 
 impl<'a> Witness<'a> {
     pub(super) fn new(run: &Run, topic: &'a Topic) -> Self {
-        let is_jump =
-            |event: &Event| matches!(event.action, Action::Fault(Fault::ClockJump { .. }));
+        let compaction =
+            if topic.is_compacted() { Compaction::All } else { Compaction::Before(Offsets::new()) };
         Self {
             topic,
             random: run.world.new_random(),
@@ -59,8 +80,62 @@ impl<'a> Witness<'a> {
             sent: 0,
             commits: Offsets::new(),
             highest_commits: Offsets::new(),
-            are_commits_ordered: !run.scenario.events.iter().any(is_jump),
+            are_commits_ordered: !run.scenario.has_clock_jump(),
+            schema_id: None,
+            starts: BTreeMap::new(),
+            compaction,
         }
+    }
+
+    /// Writes records with an old timestamp, whose keys no later record has.
+    pub(super) async fn write_history(
+        &mut self,
+        site: &Site,
+        timestamp: TimestampMs,
+    ) -> Result<(), Failure> {
+        let topic = self.topic;
+        let writing = async {
+            let mut producer =
+                Producer::new(site.session(), &topic.name, Guarantee::Idempotent).await?;
+            for partition in 0..topic.partitions {
+                for number in 0..HISTORY_RECORDS {
+                    let key = Some(format!("old key {number}"));
+                    let value = self.next_value();
+                    let sending =
+                        producer.send_at(partition, key.as_deref(), Some(&value), timestamp);
+                    let offset = Box::pin(sending).await?;
+                    self.note(Acked { partition, offset, key, value }, Fate::Stored)?;
+                }
+            }
+            Ok(())
+        };
+        site.in_time(&format!("write {}", topic.name), Box::pin(writing)).await
+    }
+
+    /// From now on, this site need not have the records before these offsets.
+    pub(super) fn release(&mut self, site: &Site, offsets: &Offsets) {
+        let starts = self.starts.entry(site.cluster.number).or_default();
+        for (partition, offset) in offsets {
+            let start = starts.entry(*partition).or_default();
+            *start = (*offset).max(*start);
+        }
+    }
+
+    /// Waits until the cluster of the link has the last commit of the group.
+    pub(super) async fn await_commits(&self, link: &Link) -> Result<(), Failure> {
+        if !self.are_commits_ordered {
+            return Ok(());
+        }
+        // After a failback the destination may still have a greater offset from before the rewind.
+        let attempt = async || {
+            let found = link.here.commits(GROUP, self.topic).await;
+            let found = found.map_err(|failure| failure.what)?;
+            if found == self.commits {
+                return Ok(());
+            }
+            Err(format!("it has {found:?}, and not {:?}", self.commits))
+        };
+        link.until(&format!("it has copied the offsets of {GROUP}"), attempt).await
     }
 
     /// Ends some transactions, writes to each partition, and commits the offsets after that.
@@ -88,6 +163,12 @@ impl<'a> Witness<'a> {
         site.in_time(&what, Box::pin(leaving)).await
     }
 
+    /// A witness for the site that a failover leaves behind, which writes other records.
+    pub(super) fn left_behind(&self, run: &Run) -> Self {
+        const APART: u64 = 1_000_000;
+        Self { random: run.world.new_random(), sent: self.sent + APART, ..self.clone() }
+    }
+
     /// Gives up what a failover with these cuts may lose.
     pub(super) fn fail_over(&mut self, run: &Run, stable_ends: &Offsets, cuts: &Offsets) {
         for (partition, ledger) in &mut self.ledgers {
@@ -97,20 +178,29 @@ impl<'a> Witness<'a> {
     }
 
     /// Reads the topic with `read_committed`, as soon as its open transactions have ended.
-    pub(super) async fn read_back(&mut self, site: &Site) -> Result<(), Failure> {
+    /// Returns the records, if they are those that the site must have.
+    pub(super) async fn read_back(&mut self, site: &Site) -> Result<Vec<Record>, Failure> {
         let topic = self.topic;
         let ends = site.ends(topic, Isolation::Uncommitted).await?;
         let wanted = format!("{} has no open transaction at {}", topic.name, site.name);
         let attempt = async || site.has_reached(topic, Isolation::Committed, &ends).await;
         eventually(&site.run, Rule::Recovery, &wanted, attempt).await?;
+        let starts = self.starts.get(&site.cluster.number);
+        let mut all = Vec::new();
         for (partition, ledger) in &mut self.ledgers {
+            let start = starts.and_then(|starts| starts.get(partition)).copied().unwrap_or(0);
+            let compacted_end = match &self.compaction {
+                Compaction::Before(ends) => ends.get(partition).copied().unwrap_or(0),
+                Compaction::All => i64::MAX,
+            };
             let records = site.records(topic, *partition, Isolation::Committed).await?;
-            ledger.settle(&records).map_err(|why| {
+            ledger.settle(&records, Gaps { start, compacted_end }).map_err(|why| {
                 Rule::History.broken(format!("{}/{partition} at {}: {why}", topic.name, site.name))
             })?;
             site.run.count("links: records of the witness read", records.len() as u64);
+            all.extend(records);
         }
-        Ok(())
+        Ok(all)
     }
 
     async fn write(&mut self, site: &Site) -> Result<(), Error> {
@@ -195,15 +285,33 @@ impl<'a> Witness<'a> {
     }
 
     async fn send(&mut self, producer: &mut Producer, partition: i32) -> Result<Acked, Error> {
+        let mut key = None;
+        if self.topic.is_compacted() {
+            key = Some(format!("key {}", self.random.below(KEYS)));
+        }
+        let value = self.next_value();
+        let offset = Box::pin(producer.send(partition, key.as_deref(), Some(&value))).await?;
+        Ok(Acked { partition, offset, key, value })
+    }
+
+    fn next_value(&mut self) -> Vec<u8> {
         self.sent += 1;
-        let value = format!("record {}", self.sent);
-        let offset = Box::pin(producer.send(partition, None, Some(value.as_bytes()))).await?;
-        Ok(Acked { partition, offset, value })
+        let text = format!("record {}", self.sent);
+        let mut value = Vec::new();
+        if let Some(id) = self.schema_id {
+            value.push(0);
+            value.extend(id.to_be_bytes());
+            // Avro doubles the length of a string.
+            value.push(u8::try_from(2 * text.len()).expect("the text is short"));
+        }
+        value.extend(text.bytes());
+        value
     }
 
     fn note(&mut self, acked: Acked, fate: Fate) -> Result<(), Error> {
-        let Acked { partition, offset, value } = acked;
-        let noted = self.ledgers.entry(partition).or_default().note(offset, value, fate);
+        let Acked { partition, offset, key, value } = acked;
+        let written = Written { key, value, fate };
+        let noted = self.ledgers.entry(partition).or_default().note(offset, written);
         noted.map_err(|why| Error::Invalid(format!("in partition {partition}, {why}")))
     }
 }

@@ -1,0 +1,36 @@
+# The standby has never had the old records. A user loses access just before the switch.
+seed: 1
+lasts-ms: 1000
+cluster:
+  nodes: 1
+  racks: []
+  workers: 1
+  wal-ring-kib: 8192
+  bucket: false
+  settings:
+    groups.offsets-partitions: '1'
+    registry.port: '8081'
+    segments.check-ms: '500'
+    storage.hot-tail-bytes: 16MiB
+    storage.wal-ring-bytes: 64MiB
+    topics.auto-create: 'false'
+    transactions.partitions: '1'
+topics:
+- { name: orders, partitions: 1, replicas: 1, config: {} }
+workloads: []
+events:
+- at-ms: 0
+  scene:
+    kind: link
+    link:
+      nodes: 1
+      troubles: []
+      story:
+        kind: application
+        starts-at: main
+        partitions: 1
+        standby: late
+        steps:
+        - { kind: check }
+        - { kind: work, chores: [{ kind: revoke, user: 0 }] }
+        - { kind: switch, pause-ms: 0 }
