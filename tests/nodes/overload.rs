@@ -49,6 +49,8 @@ fn fetch(bytes_max: i32) -> FetchRequest {
 
 fn fetched_bytes(node: &Node, bytes_max: i32) -> Result<usize> {
     let mut client = RawClient::connect(node.client_address())?;
+    // On a busy machine the writer counts as a costly client, whose Fetches get at most 1 MiB.
+    client.client_id = "reader";
     let response = client.ask(FETCH_VERSION, &fetch(bytes_max))?;
     let partition = &response.responses[0].partitions[0];
     ensure!(partition.error_code == 0, "error {}", partition.error_code);

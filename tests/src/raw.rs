@@ -19,6 +19,7 @@ use walrus_wire::kafka_protocol::{
 pub struct RawClient<S = TcpStream> {
     stream: S,
     correlation_id: i32,
+    pub client_id: &'static str,
 }
 
 impl RawClient {
@@ -37,7 +38,7 @@ impl RawClient {
 impl<S: Read + Write> RawClient<S> {
     /// Uses an open connection, for example one with TLS.
     pub fn over(stream: S) -> Self {
-        Self { stream, correlation_id: 0 }
+        Self { stream, correlation_id: 0, client_id: "walrus-tests" }
     }
 
     /// Sends a request and decodes its answer.
@@ -70,7 +71,7 @@ impl<S: Read + Write> RawClient<S> {
             .with_request_api_key(R::KEY)
             .with_request_api_version(version)
             .with_correlation_id(self.correlation_id)
-            .with_client_id(Some(StrBytes::from_static_str("walrus-tests")));
+            .with_client_id(Some(StrBytes::from_static_str(self.client_id)));
         header.encode(&mut frame, R::header_version(version))?;
         frame.extend_from_slice(body);
         self.send_frame(&frame)
