@@ -46,3 +46,7 @@ phases:
     lasts: 10s
     until: progress
     steps: [{at: 0s, link-failover: }]
+  a switch to a standby and back:
+    lasts: 10s
+    until: progress
+    steps: [{at: 0s, link-switch: }]

@@ -359,6 +359,7 @@ rounds:
     lost disk: {lose-disk: }
     skipped object: {bucket-skip: }
     link failover: {link-failover: }
+    planned switch: {link-switch: }
     second failure: {second-failure: }
     damaged state: {damage: state, like: orders}
     damaged index: {damage: index, like: orders}

@@ -56,8 +56,8 @@ p.yaml:6:18: found `kil`, expected one of kill, restart, rolling-restart, upgrad
 pause, isolate, cut, unreachable, delay, reset, loss, throttle, slow-disk, full-disk, failing-disk, add-disk, replace-disk, clock, \
 limit-cpu, limit-memory, careless-clients, join, drain, \
 remove, replace, rollover, transfer-controller, move-leaders, configure, retention, recover, restore, \
-fork, undelete, unsafe-seal, lose-segment, lose-disk, bucket-skip, link-failover, second-failure, \
-damage; did you mean `kill`?
+fork, undelete, unsafe-seal, lose-segment, lose-disk, bucket-skip, link-failover, link-switch, \
+second-failure, damage; did you mean `kill`?
 ! walrusctl: the playbook is not valid: 1 mistake
 = 1
 ",

@@ -21,6 +21,8 @@ pub enum Witnessed {
     BucketSkip,
     /// The source of a mirror is lost, and the link fails over.
     LinkFailover,
+    /// The topic moves to a standby that lacks its older records, and back.
+    LinkSwitch,
     /// The leader of two replicas is killed and returns. The other one dies during the repair.
     SecondFailure,
     /// Files are harmed in a way that can be healed.
@@ -55,6 +57,7 @@ impl Witnessed {
             Self::LoseDisk => "lose-disk",
             Self::BucketSkip => "bucket-skip",
             Self::LinkFailover => "link-failover",
+            Self::LinkSwitch => "link-switch",
             Self::SecondFailure => "second-failure",
             Self::Damage { .. } => "damage",
         }
@@ -70,6 +73,7 @@ impl Witnessed {
             Self::LoseDisk => "lose a disk with the only replicas of segments, and give it up",
             Self::BucketSkip => "lose a segment in the bucket, and skip it",
             Self::LinkFailover => "lose the source of a mirror, and fail over",
+            Self::LinkSwitch => "switch a topic to a standby with less history, and back",
             Self::SecondFailure => "kill a leader, and the other replica during the repair",
             Self::Damage { file: Damaged::State, .. } => "damage the producer state of segments",
             Self::Damage { file: Damaged::Index, .. } => "damage the indexes of segments",

@@ -71,3 +71,12 @@ pub fn check(load: &Path, login: &Credentials) -> Result<(), Error> {
     let why = String::from_utf8_lossy(&output.stderr);
     Err(Error::new(Kind::Refused, what, why.trim().trim_start_matches("Error: ")))
 }
+
+/// The same login as in [`pass_tunnelled`], as the text of a link's login file.
+pub fn for_link(password: &Secret) -> String {
+    format!(
+        "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.username={USER}\n\
+         sasl.password={}\n",
+        password.expose()
+    )
+}

@@ -283,6 +283,12 @@ pub const FAULTS: &[Verb] = &[
         keys: &[],
     },
     Verb {
+        name: "link-switch",
+        kind: Kind::Nothing,
+        about: "starts a standby that lacks the older records, switches to it, and switches back",
+        keys: &[],
+    },
+    Verb {
         name: "second-failure",
         kind: Kind::Nothing,
         about: "kills and starts the leader of two replicas, then kills the other one during the \

@@ -206,6 +206,7 @@ fn witnessed(reading: &mut Reading, name: &str, fields: &Fields<'_>) -> Option<W
         "lose-disk" => Witnessed::LoseDisk,
         "bucket-skip" => Witnessed::BucketSkip,
         "link-failover" => Witnessed::LinkFailover,
+        "link-switch" => Witnessed::LinkSwitch,
         "second-failure" => Witnessed::SecondFailure,
         "damage" => Witnessed::Damage { file: fields.value(reading, name, values::damaged)?, like },
         _ => return None,

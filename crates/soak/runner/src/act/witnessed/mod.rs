@@ -9,6 +9,7 @@
 //! bucket.rs    fork, undelete, bucket-skip
 //! loss.rs      unsafe-seal, lose-segment, lose-disk
 //! link.rs      link-failover
+//! switch.rs    link-switch
 //! survival.rs  second-failure and damage, which may lose nothing
 //! ```
 
@@ -18,6 +19,7 @@ mod loss;
 mod program;
 mod scene;
 mod survival;
+mod switch;
 mod witness;
 
 use walrus_playbook::witnessed::{Damaged, Witnessed};
@@ -55,6 +57,7 @@ async fn inject(scene: &Scene<'_>, fault: &Witnessed) -> Result<(), Halt> {
         Witnessed::LoseSegment => Box::pin(loss::sealed_segment(scene)).await,
         Witnessed::LoseDisk => Box::pin(loss::disk(scene)).await,
         Witnessed::LinkFailover => Box::pin(link::failover(scene)).await,
+        Witnessed::LinkSwitch => Box::pin(switch::there_and_back(scene)).await,
         Witnessed::SecondFailure => Box::pin(survival::second_failure(scene)).await,
         Witnessed::Damage { file, like } => {
             let like = like.as_deref();
