@@ -17,6 +17,9 @@ use walrus_metadata::{
 use walrus_quotas::{Entity, Kind, Rate, SetQuotas};
 use walrus_types::planted;
 
+/// The user in an ACL for all users.
+const EVERYBODY: &str = "*";
+
 /// The value of the setting `access`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each is one word of the setting")]
@@ -51,7 +54,7 @@ pub struct Following {
 }
 
 impl Copied {
-    /// Reads words with commas between them. `None` if one is unknown.
+    /// Reads words with commas between them. `None` if one is unknown, or has no effect.
     pub fn of(words: &str) -> Option<Self> {
         let mut copied = Self::default();
         for word in words.split(',') {
@@ -64,7 +67,23 @@ impl Copied {
                 _ => return None,
             }
         }
-        Some(copied)
+        // Administrators are ACLs and users, so that word alone would copy nothing.
+        (!copied.admins || copied.acls || copied.users).then_some(copied)
+    }
+}
+
+impl Following {
+    /// The ACLs and passwords that would be removed, in words.
+    pub fn removals(&self) -> impl Iterator<Item = String> {
+        self.security.iter().flatten().filter_map(|change| {
+            if let Change::RemoveRule(rule) = change {
+                Some(format!("the ACL {rule}"))
+            } else if let Change::DeleteCredential { user, mechanism } = change {
+                Some(format!("the password of {user} for {mechanism}"))
+            } else {
+                None
+            }
+        })
     }
 }
 
@@ -118,8 +137,8 @@ impl Access {
         following
     }
 
-    /// The principals that may manage this cluster.
-    fn administrators(&self, super_users: &[String]) -> BTreeSet<String> {
+    /// The principals that have a permission on this cluster as a whole, by their own name.
+    pub fn administrators(&self, super_users: &[String]) -> BTreeSet<String> {
         let mut principals: BTreeSet<String> = super_users.iter().cloned().collect();
         for rule in self.rules.iter().filter(|rule| is_for_administrators(rule)) {
             principals.insert(rule.principal.clone());
@@ -127,6 +146,8 @@ impl Access {
         for (name, _) in self.users.iter().filter(|(_, user)| user.role.is_some()) {
             principals.insert(security::user(name));
         }
+        // Otherwise one permission for everybody would keep all other such ACLs from being revoked.
+        principals.remove(&security::user(EVERYBODY));
         principals
     }
 
@@ -143,14 +164,17 @@ impl Access {
             if is_unknown_there || planted::is("revocation-not-copied") {
                 continue;
             }
-            if administrators.contains(&rule.principal) {
-                following.left_out.push(format!(
-                    "the removal of the ACL {rule}, because that principal may manage this cluster"
-                ));
-            } else if rule.permission == Permission::Allow {
-                permissions.push(Change::RemoveRule(rule.clone()));
-            } else {
+            let is_protected = administrators.contains(&rule.principal)
+                || (is_for_administrators(rule) && !copied.admins);
+            if rule.permission != Permission::Allow {
                 old_denials.push(Change::RemoveRule(rule.clone()));
+            } else if is_protected {
+                following.left_out.push(format!(
+                    "the removal of the ACL {rule}, because that principal has a permission on \
+                     this cluster"
+                ));
+            } else {
+                permissions.push(Change::RemoveRule(rule.clone()));
             }
         }
         for rule in source.rules.difference(&self.rules) {
@@ -160,6 +184,10 @@ impl Access {
                 ));
             } else if rule.permission == Permission::Allow {
                 permissions.push(Change::AddRule(rule.clone()));
+            } else if locks_out(rule, administrators) {
+                following.left_out.push(format!(
+                    "the ACL {rule}, because it could lock out an administrator of this cluster"
+                ));
             } else {
                 new_denials.push(Change::AddRule(rule.clone()));
             }
@@ -232,6 +260,13 @@ fn is_for_administrators(rule: &Rule) -> bool {
         && rule.operation != Operation::IdempotentWrite
 }
 
+fn locks_out(denial: &Rule, administrators: &BTreeSet<String>) -> bool {
+    let is_for_everybody = denial.principal == security::user(EVERYBODY);
+    denial.resource == ResourceType::Cluster
+        && (administrators.contains(&denial.principal)
+            || (is_for_everybody && !administrators.is_empty()))
+}
+
 fn password_changes(name: &str, ours: &User, theirs: &User) -> Vec<Change> {
     let mut changes = Vec::new();
     for mechanism in Mechanism::ALL {
@@ -291,7 +326,8 @@ mod tests {
         for change in before.security.iter().chain(&following.security).flatten() {
             state.apply(change).unwrap();
         }
-        let (rules, users) = (state.rules().clone(), state.users().clone());
+        let rules = state.rules().clone();
+        let users = state.users().clone();
         (Access { rules, users, ..Access::default() }, following.left_out)
     }
 
@@ -322,6 +358,23 @@ mod tests {
         let (after, left_out) = followed(&ours, &source, ALL);
         assert_eq!((after, left_out.len()), (ours.clone(), 5));
         assert_eq!(followed(&ours, &source, Copied { admins: true, ..ALL }), (source, Vec::new()));
+    }
+
+    #[test]
+    fn a_permission_of_everybody_on_the_cluster_holds_up_no_other_revocation() {
+        let [on_cluster, on_topic] = [ResourceType::Cluster, ResourceType::Topic]
+            .map(|resource| rule(Permission::Allow, "*", resource));
+        let ours = site(&[on_cluster.clone(), on_topic], &[]);
+        assert_eq!(followed(&ours, &Access::default(), ALL).0, site(&[on_cluster], &[]));
+    }
+
+    #[test]
+    fn a_denial_that_would_lock_out_an_administrator_is_named_and_not_copied() {
+        let ours = site(&[], &[("root", user(1, Some(Role::Admin)))]);
+        let mut source = ours.clone();
+        source.rules.insert(rule(Permission::Deny, "root", ResourceType::Cluster));
+        let (after, left_out) = followed(&ours, &source, ALL);
+        assert_eq!((after, left_out.len()), (ours, 1));
     }
 
     #[test]

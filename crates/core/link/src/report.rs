@@ -47,6 +47,8 @@ pub struct LinkReport {
     pub own_configs: BTreeSet<String>,
     /// The mirrors that cannot be promoted, each with the reason.
     pub blocked: BTreeMap<String, String>,
+    /// Why its last round has failed on the node that reports.
+    pub problem: Option<String>,
 }
 
 impl Document {
@@ -104,6 +106,7 @@ impl LinkReport {
             first.own_configs.extend(other.own_configs);
             first.blocked.extend(other.blocked);
             first.keeps |= other.keeps;
+            first.problem = first.problem.or(other.problem);
         }
         Some(first)
     }

@@ -17,8 +17,10 @@ pub struct Sites {
     pub role: Option<SiteRole>,
     /// The role of the link back. Kafka and older versions report none.
     pub source_role: Option<SiteRole>,
-    /// The number of mirrors here.
+    /// The number of mirrors here whose topic the source has.
     pub mirrors: usize,
+    /// The number of topics with a matching name that clients write here.
+    pub written_here: usize,
     /// The number of topics that the link has promoted.
     pub promoted: usize,
     /// The number of topics that the source mirrors from here.
@@ -26,6 +28,17 @@ pub struct Sites {
     /// Whether the link has a registry, in which there is a subject.
     pub source_has_schemas: bool,
     pub copies_access: bool,
+    /// Whether a copy of the source's access would remove an ACL or a password here.
+    pub removes_access: bool,
+}
+
+/// Why schemas and access do not have exactly one site that changes them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RoleTrouble {
+    BothActive,
+    NoneActive,
+    /// See [`Sites::needs_consent`].
+    NeedsConsent,
 }
 
 /// The configs by which a topic deletes records. A negative limit means that there is none.
@@ -49,32 +62,53 @@ pub enum SourceRetention {
 }
 
 impl Sites {
-    /// The role that the link should have now. `None` if that is not known yet: a link between two
-    /// empty clusters must not make one of them read-only, or delete its users.
+    /// The role that the link should have now. `None` if that is not known yet, or needs an operator.
     pub fn settled(self) -> Option<SiteRole> {
         use SiteRole::{Active, HandingOver, Standby};
-        let source_follows = self.mirrors_at_source > self.mirrors;
-        match (self.role, self.source_role) {
-            (Some(HandingOver), Some(Standby)) => Some(HandingOver),
-            (Some(HandingOver), None) if self.mirrors_at_source > 0 => Some(HandingOver),
-            (Some(HandingOver), _) => Some(Standby),
+        let Some(role) = self.role else {
+            return self.first_role().filter(|role| *role == Active || !self.needs_consent());
+        };
+        Some(match (role, self.source_role) {
+            (HandingOver, Some(Standby)) => HandingOver,
+            (HandingOver, None) if self.mirrors_at_source > 0 => HandingOver,
+            (HandingOver, _) => Standby,
             // Two links that are created at the same time may both take the other site for active.
-            (Some(Standby), Some(Standby)) if source_follows => Some(Active),
-            // A migration goes on with further topics, whose records need the source's schemas. With
-            // `access`, a stray topic at the old cluster would undo all revocations made here.
-            (Some(Active), None)
-                if self.mirrors > self.mirrors_at_source && !self.copies_access =>
-            {
-                Some(Standby)
+            (Standby, Some(Standby)) if self.source_follows() => Active,
+            // The mirrors of topics that the source has deleted cannot be promoted.
+            (Standby, Some(HandingOver)) if self.mirrors == 0 && self.promoted > 0 => Active,
+            // A migration continues with further topics, whose records need the source's schemas.
+            // With `access`, a stray topic at the old cluster would undo all revocations made here.
+            (Active, None) if self.mirrors > self.mirrors_at_source && !self.copies_access => {
+                Standby
             }
-            (Some(role), _) => Some(role),
-            (None, Some(Standby | HandingOver)) => Some(Active),
-            (None, _) if source_follows => Some(Active),
-            (None, _) if self.mirrors > 0 => Some(Standby),
-            (None, _) if self.promoted > 0 => Some(Active),
-            (None, Some(Active)) => Some(Standby),
-            (None, None) => self.source_has_schemas.then_some(Standby),
+            _ => role,
+        })
+    }
+
+    /// The role that suits a new link. A link between two empty clusters gets none.
+    pub fn first_role(self) -> Option<SiteRole> {
+        use SiteRole::{Active, HandingOver, Standby};
+        match self.source_role {
+            Some(Standby) if self.mirrors > self.mirrors_at_source => Some(Standby),
+            Some(Standby | HandingOver) => Some(Active),
+            _ if self.source_follows() => Some(Active),
+            // The link may have been created again after a failover.
+            Some(Active) if self.written_here > self.mirrors => Some(Active),
+            _ if self.mirrors > 0 => Some(Standby),
+            _ if self.promoted > 0 => Some(Active),
+            Some(Active) => Some(Standby),
+            None => self.source_has_schemas.then_some(Standby),
         }
+    }
+
+    /// Whether only a demotion may make this site the standby. Numbers of topics are too weak a
+    /// reason to delete passwords, or to replace the access of a site that has most clients.
+    pub const fn needs_consent(self) -> bool {
+        self.copies_access && (self.removes_access || self.written_here > self.mirrors)
+    }
+
+    const fn source_follows(self) -> bool {
+        self.mirrors_at_source > self.mirrors
     }
 
     /// The role that a demotion gives the link, if it changes the role. `still_written` is the number
@@ -85,6 +119,7 @@ impl Sites {
         }
         let source_is_standby = match self.source_role {
             Some(role) => role != SiteRole::Active,
+            None if self.role.is_none() => self.source_follows(),
             None => self.mirrors_at_source > 0,
         };
         if !source_is_standby {
@@ -107,7 +142,7 @@ impl Retention {
         }
     }
 
-    fn may_delete_more_than(self, other: Self) -> bool {
+    pub fn may_delete_more_than(self, other: Self) -> bool {
         let is_lower = |limit: i64, other: i64| limit >= 0 && (other < 0 || limit < other);
         let deletes_sooner =
             !other.deletes || is_lower(self.ms, other.ms) || is_lower(self.bytes, other.bytes);
@@ -150,12 +185,31 @@ mod tests {
     fn the_site_that_writes_most_topics_becomes_active_whichever_looks_first() {
         for first in [0, 1] {
             for mirrors in [[0, 1], [1, 5]] {
-                for roles in [[None, None], [Some(Standby), Some(Standby)]] {
+                for roles in [[None, None], [Some(Standby), None], [Some(Standby), Some(Standby)]] {
                     assert_eq!(settle(roles, mirrors, first), [Some(Active), Some(Standby)]);
                 }
             }
             assert_eq!(settle([None, None], [0, 0], first), [None, None]);
         }
+    }
+
+    #[test]
+    fn a_link_replaces_the_access_of_a_site_in_use_only_after_a_demotion() {
+        let empty = Sites { mirrors: 1, copies_access: true, ..Sites::default() };
+        assert_eq!(empty.settled(), Some(Standby));
+        for used in [Sites { removes_access: true, ..empty }, Sites { written_here: 2, ..empty }] {
+            assert_eq!(used.settled(), None);
+            assert_eq!(used.after_demotion(0), Some(Standby));
+        }
+        let failed_over = Sites { source_role: Some(Active), written_here: 2, ..empty };
+        assert_eq!(failed_over.settled(), Some(Active));
+    }
+
+    #[test]
+    fn a_site_whose_live_mirrors_are_all_promoted_takes_over() {
+        let sites = Sites { role: Some(Standby), promoted: 1, ..Sites::default() };
+        assert_eq!(Sites { source_role: Some(HandingOver), ..sites }.settled(), Some(Active));
+        assert_eq!(Sites { source_role: Some(Active), ..sites }.settled(), Some(Standby));
     }
 
     #[test]

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use walrus_metadata::schemas::{DIVERGED, Schemas, Settings, context_of};
+use walrus_metadata::schemas::{Schemas, Settings, context_of};
 
 /// By subject. The config of the registry has the empty name, and that of a context `:.NAME:`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,7 +15,7 @@ pub struct Summary(pub BTreeMap<String, Subject>);
 pub struct Subject {
     /// Without the mode, which a link does not copy.
     pub config: Settings,
-    /// By number. A subject of diverged versions has them by id, because each site numbers its own.
+    /// By number.
     pub versions: BTreeMap<i32, Version>,
 }
 
@@ -44,11 +44,10 @@ impl Summary {
         for (place, _) in schemas.versions() {
             let Some((version, schema)) = schemas.at(place) else { continue };
             let (name, number) = place;
-            let key = if name.ends_with(DIVERGED) { version.id } else { *number };
             let first_bytes = schema.guid.first_chunk().expect("a GUID has 16 bytes");
             let schema = u64::from_le_bytes(*first_bytes);
             let summed = Version { id: version.id, is_deleted: version.is_deleted, schema };
-            subjects.entry(name.to_string()).or_default().versions.insert(key, summed);
+            subjects.entry(name.to_string()).or_default().versions.insert(*number, summed);
         }
         Self(subjects)
     }

@@ -92,8 +92,8 @@ fn stored_url(value: &str) -> StoredValue {
     if value.is_empty() {
         return Ok(None);
     }
-    if !value.to_ascii_lowercase().starts_with("http") {
-        return Err("a URL like http://registry:8081");
+    if !value.split(',').all(|url| url.trim().to_ascii_lowercase().starts_with("http")) {
+        return Err("a URL like http://registry:8081, or several with commas between them");
     }
     Ok(Some(value.to_owned()))
 }
@@ -108,7 +108,7 @@ fn stored_topics(value: &str) -> StoredValue {
 }
 
 fn stored_access(value: &str) -> StoredValue {
-    let expected = "some of acls, quotas, users and admins with commas between them, or none";
+    let expected = "none, or some of acls, quotas and users with commas, and perhaps admins";
     let words = Copied::of(value).ok_or(expected)?.to_string();
     Ok((!words.is_empty()).then_some(words))
 }

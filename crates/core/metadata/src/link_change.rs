@@ -7,7 +7,7 @@ use walrus_types::{Epoch, Offset, TimestampMs, TopicId, TopicPartition};
 
 use crate::{
     Feature, NewTopic,
-    link::{ACCESS, Demotion, SUBJECTS, SiteRole, Stage, Stop},
+    link::{ACCESS, Demotion, REGISTRY, SUBJECTS, SiteRole, Stage, Stop},
 };
 
 /// A change of a link. It happens completely or not at all. Add new variants at the end.
@@ -111,9 +111,11 @@ impl LinkChange {
             Self::Topics(_, TopicStep::HandOverConfigs) | Self::Demote(_) | Self::Role { .. } => {
                 Feature::SecondSite
             }
-            // An older controller would accept these settings, and ignore them.
+            // An older controller would accept these settings, and could not follow them.
             Self::Set { settings, .. }
-                if settings.contains_key(ACCESS) || settings.contains_key(SUBJECTS) =>
+                if settings.contains_key(ACCESS)
+                    || settings.contains_key(SUBJECTS)
+                    || settings.get(REGISTRY).is_some_and(|urls| urls.contains(',')) =>
             {
                 Feature::SecondSite
             }

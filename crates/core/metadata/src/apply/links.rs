@@ -267,7 +267,10 @@ impl Metadata {
         }
         // This also reaches a link that has only a registry, and no topic.
         let takes_over = matches!(step, TopicStep::Promote { .. } | TopicStep::Failover);
-        if takes_over && self.features().allows(Feature::SecondSite) && !self.has_mirrors(link) {
+        // A site that takes its demotion back may have mirrors from before it.
+        let takes_back = self.link_mut(link).role == Some(SiteRole::HandingOver);
+        let is_last = takes_back || !self.has_mirrors(link);
+        if takes_over && is_last && self.features().allows(Feature::SecondSite) {
             self.link_mut(link).role = Some(SiteRole::Active);
         }
         Ok(())

@@ -100,6 +100,11 @@ impl Schemas {
         entries_under(&self.versions, subject)
     }
 
+    /// Whether the schema with this id was deleted permanently.
+    pub fn is_spent(&self, id: &SchemaId) -> bool {
+        self.spent.get(id).is_some()
+    }
+
     /// The settings of each scope that has any.
     pub const fn settings(&self) -> &Map<String, Arc<Settings>> {
         &self.settings

@@ -40,6 +40,8 @@ mod rules_partitions;
 mod rules_pins;
 mod rules_seals;
 #[cfg(test)]
+mod rules_sites;
+#[cfg(test)]
 mod rules_topics;
 #[cfg(test)]
 mod snapshot;

@@ -12,7 +12,7 @@ use walrus_metadata::{
 use walrus_testing::seeds::{self, Reached};
 use walrus_types::{Epoch, Offset, PartitionIndex, TopicPartition};
 
-use crate::world::{NOW, apply, new_topic, roll, sealed, topic, upgraded_world};
+use crate::world::{NOW, apply, new_topic, roll, sealed, topic, upgraded, world};
 
 /// Topic 1 exists from the start, and clients write it. Topic 2 can only begin as a mirror.
 const TOPIC_NAMES: [&str; 2] = ["t", "mirror"];
@@ -125,6 +125,9 @@ fn count_reached(before: &Metadata, state: &Metadata, reached: &mut Reached) {
     if state.topics().any(|topic| topic.linked().is_some_and(|linked| linked.is_reversed)) {
         reached.count("reversed");
     }
+    if state.links().by_name.values().any(|link| link.role == Some(SiteRole::HandingOver)) {
+        reached.count("handing over");
+    }
     if state.links().by_name.len() < before.links().by_name.len() {
         reached.count("link deleted");
     }
@@ -133,7 +136,7 @@ fn count_reached(before: &Metadata, state: &Metadata, reached: &mut Reached) {
 fn simulate(seed: u64) -> Reached {
     let random = &mut StdRng::seed_from_u64(seed);
     let mut reached = Reached::default();
-    let mut state = upgraded_world(1);
+    let mut state = upgraded(world(1), pick(random, &[3, 5]));
     for _ in 0..300 {
         let before = state.clone();
         apply(&mut state, &command(random, &before));
@@ -146,5 +149,6 @@ fn simulate(seed: u64) -> Reached {
 
 #[test]
 fn no_sequence_of_commands_breaks_a_link() {
-    seeds::run(50, simulate, &["promoted", "demoted", "reopened", "reversed", "link deleted"]);
+    let wanted = ["promoted", "demoted", "reopened", "reversed", "handing over", "link deleted"];
+    seeds::run(50, simulate, &wanted);
 }

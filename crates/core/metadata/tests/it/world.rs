@@ -112,8 +112,11 @@ pub(crate) fn world(nodes: i32) -> Metadata {
 
 /// As [`world`], at feature level 3, which has links and schemas.
 pub(crate) fn upgraded_world(nodes: i32) -> Metadata {
-    let mut state = world(nodes);
-    let changes = vec![(features::CONFIG.to_owned(), Some("3".to_owned()))];
+    upgraded(world(nodes), 3)
+}
+
+pub(crate) fn upgraded(mut state: Metadata, level: u8) -> Metadata {
+    let changes = vec![(features::CONFIG.to_owned(), Some(level.to_string()))];
     let upgrade = SetConfigs { resource: ConfigResource::Cluster, changes };
     apply(&mut state, &Command::SetConfigs(vec![upgrade]));
     state
