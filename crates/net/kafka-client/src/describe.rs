@@ -1,7 +1,8 @@
 //! What is configured in a cluster: configs, ACLs, quotas and users.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
+use futures::future::join_all;
 use walrus_admin_api::{
     definition::{DEFAULT_NAME, Quota, QuotaEntity},
     security::Rule,
@@ -91,13 +92,26 @@ impl Client {
     /// # Errors
     /// [`Error`].
     pub async fn cluster_config(&self, config: &str) -> Result<Option<String>, Error> {
-        let mut request = Resource::Broker.request(&[""]);
-        request.resources[0].configuration_keys = Some(vec![text(config)]);
-        let response = self.ask_any(&request).await?;
-        let result = response.results.first().ok_or_else(|| Error::missing(config.to_owned()))?;
-        Error::check(result.error_code, result.error_message.as_deref(), || config.to_owned())?;
-        let entry = result.configs.iter().find(|entry| entry.name.as_str() == config);
-        Ok(entry.and_then(|entry| entry.value.as_ref()).map(ToString::to_string))
+        only_value(&self.ask_any(&cluster_request(config)).await?, config)
+    }
+
+    /// The values that the nodes give for such a config. A node that does not respond is left out.
+    ///
+    /// # Errors
+    /// [`Error`].
+    pub async fn cluster_config_by_node(
+        &self,
+        config: &str,
+        within: Duration,
+    ) -> Result<Vec<String>, Error> {
+        let request = cluster_request(config);
+        let nodes = self.nodes().await?;
+        let asked = nodes.keys().map(|node| self.ask_node(*node, &request, within));
+        let mut values = Vec::new();
+        for response in join_all(asked).await.into_iter().flatten() {
+            values.extend(only_value(&response, config)?);
+        }
+        Ok(values)
     }
 
     /// The level of a feature that the cluster has finalised, if it has this feature.
@@ -270,4 +284,17 @@ fn quota(entry: &EntryData) -> Result<Quota, Error> {
     }
     let limits = entry.values.iter().map(|limit| (limit.key.to_string(), limit.value.to_string()));
     Ok(Quota { entity, limits: limits.collect() })
+}
+
+fn cluster_request(config: &str) -> DescribeConfigsRequest {
+    let mut request = Resource::Broker.request(&[""]);
+    request.resources[0].configuration_keys = Some(vec![text(config)]);
+    request
+}
+
+fn only_value(response: &DescribeConfigsResponse, config: &str) -> Result<Option<String>, Error> {
+    let result = response.results.first().ok_or_else(|| Error::missing(config.to_owned()))?;
+    Error::check(result.error_code, result.error_message.as_deref(), || config.to_owned())?;
+    let entry = result.configs.iter().find(|entry| entry.name.as_str() == config);
+    Ok(entry.and_then(|entry| entry.value.as_ref()).map(ToString::to_string))
 }

@@ -21,6 +21,8 @@ use crate::{
 const SCHEMAS_MAX: usize = 1_000;
 /// Binary keys can look like any number of ids. After this many misses, no more are asked for.
 const MISSES_MAX: usize = 50;
+/// The ending of the topics and subjects in which a second site keeps what a failover has left behind.
+pub(crate) const DIVERGED: &str = ".diverged";
 /// A number in binary form can begin like the tag of a schema, and the rest can fit that schema.
 const NUMBER_BYTES_MAX: usize = 8;
 /// The misses are forgotten this long after the last one.
@@ -67,7 +69,8 @@ impl Decoder {
             lookup: Lookup {
                 registry: registry.clone(),
                 topic: topic.to_owned(),
-                subject: format!("{topic}-{}", part.name()),
+                // A rewind saves records with the schemas of the topic from which they come.
+                subject: format!("{}-{}", topic.trim_end_matches(DIVERGED), part.name()),
                 context: context.map(context_prefix),
             },
             part,

@@ -1,7 +1,7 @@
 //! Reads all that a registry has, for an import or a link.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     sync::atomic::{AtomicUsize, Ordering},
 };
 
@@ -21,6 +21,15 @@ const REGISTRY_BYTES_MAX: usize = 256 << 20;
 /// Each subject and version counts as this much more, so that tiny ones are limited too.
 const ENTRY_BYTES: usize = 512;
 
+const HTTP_FORBIDDEN: u16 = 403;
+
+/// The subjects that were read, and the error for each one that the user may not read.
+#[derive(Debug, Default)]
+pub struct Readable {
+    pub subjects: Subjects,
+    pub denied: BTreeMap<String, Error>,
+}
+
 impl Registry {
     /// Reads the subjects that begin with `prefix`, with their configs but without their modes. The
     /// contexts and the registry itself are listed like subjects, for their configs.
@@ -31,7 +40,10 @@ impl Registry {
         prefix: &str,
         progress: impl FnMut(usize, usize),
     ) -> Result<Subjects, Error> {
-        self.subjects(self.scopes(prefix).await?, &Subjects::new(), progress).await
+        let names = self.scopes(prefix).await?;
+        let Readable { subjects, denied } =
+            self.subjects(names, &Subjects::new(), progress).await?;
+        denied.into_values().next().map_or(Ok(subjects), Err)
     }
 
     /// As [`Self::all`], for these names. The older versions in `known` are not read again.
@@ -40,21 +52,27 @@ impl Registry {
         names: BTreeSet<String>,
         known: &Subjects,
         mut progress: impl FnMut(usize, usize),
-    ) -> Result<Subjects, Error> {
+    ) -> Result<Readable, Error> {
         let total = names.len();
         let size = &SizeLimit::default();
         let read = |name: String| async move {
-            let definition = self.subject(&name, known.get(&name), size).await?;
-            Ok::<_, Error>((name, definition))
+            let definition = self.subject(&name, known.get(&name), size).await;
+            (name, definition)
         };
         let mut reads = stream::iter(names).map(read).buffer_unordered(CONCURRENT_SUBJECTS);
-        let mut subjects = Subjects::new();
-        while let Some(result) = reads.next().await {
-            let (name, definition) = result?;
-            subjects.insert(name, definition);
-            progress(subjects.len(), total);
+        let mut readable = Readable::default();
+        while let Some((name, definition)) = reads.next().await {
+            match definition {
+                Err(why @ Error::Refused { status: HTTP_FORBIDDEN, .. }) => {
+                    readable.denied.insert(name, why);
+                }
+                definition => {
+                    readable.subjects.insert(name, definition?);
+                }
+            }
+            progress(readable.subjects.len() + readable.denied.len(), total);
         }
-        Ok(subjects)
+        Ok(readable)
     }
 
     /// The names that begin with `prefix`: those of subjects, those of contexts as `:.name:`, and the
@@ -82,6 +100,10 @@ impl Registry {
     ) -> Result<SubjectDefinition, Error> {
         let config = self.config(name).await?;
         size.add(&json!(config))?;
+        // The registry would respond with the versions of another subject, perhaps of another context.
+        if config.contains_key("alias") {
+            return Ok(SubjectDefinition { config, versions: Vec::new() });
+        }
         // In the other order, a version that is added between the requests would count as deleted.
         let numbers = self.version_numbers(name, "?deleted=true").await?;
         let live_numbers = self.version_numbers(name, "").await?;

@@ -11,6 +11,7 @@ mod read;
 mod registry;
 
 pub use decoder::{Decoded, Decoder, Undecoded, unquoted};
+pub use export::Readable;
 pub use label::Label;
 pub use lookup::context_prefix;
 pub use read::Located;

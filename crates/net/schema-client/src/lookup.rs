@@ -15,6 +15,7 @@ use walrus_admin_api::{
 use walrus_schema::{Parsed, wire::Tag};
 
 use crate::{
+    decoder::DIVERGED,
     label::Label,
     registry::{Error, Registry},
 };
@@ -100,7 +101,7 @@ impl Lookup {
         if id < ids.unwrap_or_default().foreign_below {
             found.schemas.retain(|candidate| candidate.is_expected);
             found.doubt = Some(format!(
-                "a link has copied {} without its registry, so schema {id} may be another one \
+                "a link has copied {} without all its schemas, so schema {id} may be another one \
                  there; name that registry with --registry URL, or trust this one with \
                  --schema-context .",
                 self.topic
@@ -288,7 +289,9 @@ impl Lookup {
         let preferred = uses.into_iter().max_by_key(|label| is_of(label, &self.subject));
         let format = found.schema.format.clone();
         let label = Arc::new(Label { id, format, ..preferred.unwrap_or_default() });
-        let is_expected = self.context.is_some() || is_of(&label, &self.subject);
+        let is_expected = self.context.is_some()
+            || is_of(&label, &self.subject)
+            || is_of(&label, &format!("{}{DIVERGED}", self.subject));
         Ok(Candidate { parsed, label, is_expected, stored: found.schema })
     }
 }
