@@ -16,6 +16,9 @@ pub trait ServesLinks: Send + Sync {
     /// source of a link.
     fn admit(self: Arc<Self>, group: &str) -> BoxFuture<'_, Result<(), Refusal>>;
 
+    /// Why the last round of a link has failed on this node.
+    fn problem(&self, link: &str) -> Option<String>;
+
     /// Sends a batch for a mirror to the source of its link. Batches are sent in the order in which
     /// these calls return.
     fn forward(

@@ -1,7 +1,8 @@
 //! Reads the ACLs, quotas and users of a source, and makes those here equal to them.
 //! `walrus_link::access` decides what changes.
 
-use walrus_broker::Broker;
+use walrus_admin_api::{event::Severity, topic::listed};
+use walrus_broker::{Broker, node_events};
 use walrus_config::access::{quotas, rules_of_kafka};
 use walrus_frontend::{Refusal, api::manage};
 use walrus_kafka_client::ResponseError;
@@ -38,16 +39,22 @@ pub async fn copy(links: &Links, source: &Source) -> Result<Vec<String>, Halt> {
     // A copy that has read earlier must not write later, or it would undo a revocation.
     let _exclusive = links.access_copied.lock().await;
     let broker = &links.broker;
-    let Following { security, quotas, left_out } = plan(broker, source).await?;
+    let following = plan(broker, source).await?;
+    let removed = listed(following.removals(), "");
+    let Following { security, quotas, left_out } = following;
     let of_security = security.iter().flat_map(|step| step.chunks(CHANGES_MAX));
     let of_security = of_security.map(|changes| Command::ChangeSecurity(changes.to_vec()));
     let of_quotas = quotas.chunks(CHANGES_MAX).map(|sets| Command::SetQuotas(sets.to_vec()));
     let commands: Vec<Command> = of_security.chain(of_quotas).collect();
     for command in commands {
         if !is_standby() {
-            break;
+            return Ok(left_out);
         }
         manage::accepted(broker.raft.propose(&command).await.map_err(Refusal::from)?)?;
+    }
+    if !removed.is_empty() {
+        let message = format!("link {} has removed what its source lacks: {removed}", source.name);
+        node_events::add_own(broker, Severity::Info, message);
     }
     Ok(left_out)
 }

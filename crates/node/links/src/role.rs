@@ -1,21 +1,26 @@
 //! Settles which of two sites changes schemas and access, and ends the handover after a demotion.
 //! `walrus_link::roles` decides.
 
-use walrus_link::{access::Copied, report::LinkReport, roles::Sites};
+use walrus_broker::{Broker, INTERNAL_TOPICS};
+use walrus_link::{
+    access::Copied,
+    report::LinkReport,
+    roles::{RoleTrouble, Sites},
+};
 use walrus_metadata::{
-    Feature, LinkChange, Metadata, TopicStep,
+    Feature, LinkChange, Metadata, Topic, TopicStep,
     link::{SiteRole, Stage},
 };
 use walrus_types::limits::CHANGES_PER_COMMAND_MAX;
 
 use crate::{
-    schemas,
+    access, schemas,
     source::{Contact, Halt, Source},
     state::Links,
     survey::Survey,
 };
 
-/// What a link knows about both clusters, except for the registry of the source.
+/// What a link knows about both clusters, except for the registry and the access of the source.
 pub fn sites(
     metadata: &Metadata,
     source: &Source,
@@ -23,40 +28,64 @@ pub fn sites(
     back: Option<&LinkReport>,
 ) -> Sites {
     let topics = metadata.topics_of_link(&source.name);
-    let mirrors = topics.iter().filter(|(_, linked)| linked.stage == Stage::Mirror).count();
+    let promoted = topics.iter().filter(|(_, linked)| linked.stage != Stage::Mirror).count();
+    let is_written_here = |topic: &Topic| {
+        topic.mirrored_by().is_none()
+            && source.settings.topics.matches(&topic.name)
+            && !INTERNAL_TOPICS.contains(&&*topic.name)
+    };
     Sites {
         role: metadata.link(&source.name).and_then(|link| link.role),
         source_role: back.and_then(|back| back.role),
-        mirrors,
-        promoted: topics.len() - mirrors,
+        // The mirrors that a round is about to create count already.
+        mirrors: survey.mirrored.len(),
+        written_here: metadata.topics().filter(|topic| is_written_here(topic)).count(),
+        promoted,
         mirrors_at_source: survey.mirrored_from_here.len(),
         source_has_schemas: false,
         copies_access: source.settings.access != Copied::default(),
+        removes_access: false,
     }
+}
+
+/// [`sites`], with all that decides the first role of a link.
+pub async fn inquire(
+    broker: &Broker,
+    metadata: &Metadata,
+    source: &Source,
+    survey: &Survey<'_>,
+    back: Option<&LinkReport>,
+) -> Result<Sites, Halt> {
+    let mut sites = sites(metadata, source, survey, back);
+    if sites.role.is_some() {
+        return Ok(sites);
+    }
+    if sites.first_role().is_none() && source.settings.registry.is_some() {
+        sites.source_has_schemas = schemas::subject_count(source).await? > 0;
+    }
+    if sites.first_role() == Some(SiteRole::Standby) && sites.copies_access {
+        sites.removes_access = access::plan(broker, source).await?.removals().next().is_some();
+    }
+    Ok(sites)
 }
 
 /// Gives the link the role that fits both clusters. `before` is the metadata from before the
 /// `survey`, so that no demotion can have overtaken what the source has said.
 ///
-/// Returns the role that both sites have, if they have the same one and it matters to both.
+/// Returns what is wrong with the roles of the two sites, if they matter.
 pub(crate) async fn settle(
     links: &Links,
     source: &Source,
     contact: &Contact,
     survey: &Survey<'_>,
     before: &Metadata,
-) -> Result<Option<SiteRole>, Halt> {
+) -> Result<Option<RoleTrouble>, Halt> {
     let broker = &links.broker;
     if !before.features().allows(Feature::SecondSite) {
         return Ok(None);
     }
     let back = contact.link_back(broker).await?;
-    let mut sites = sites(before, source, survey, back.as_ref());
-    // The mirrors that this round is about to create count already.
-    sites.mirrors = sites.mirrors.max(survey.mirrored.len());
-    if sites.settled().is_none() && source.settings.registry.is_some() {
-        sites.source_has_schemas = schemas::subject_count(source).await? > 0;
-    }
+    let sites = inquire(broker, before, source, survey, back.as_ref()).await?;
     let settled = sites.settled();
     if let Some(to) = settled.filter(|_| settled != sites.role) {
         source.propose(broker, LinkChange::Role { from: sites.role, to }).await?;
@@ -73,7 +102,29 @@ pub(crate) async fn settle(
         source.propose(broker, change).await?;
     }
     let matters = source.settings.has_role() && back.is_some_and(|back| back.has_role);
-    Ok(settled.filter(|_| matters && settled == sites.source_role))
+    let are_active = settled.zip(sites.source_role).filter(|_| matters);
+    let are_active =
+        are_active.map(|roles| <[_; 2]>::from(roles).map(|role| role == SiteRole::Active));
+    Ok(match are_active {
+        Some([true, true]) => Some(RoleTrouble::BothActive),
+        Some([false, false]) => Some(RoleTrouble::NoneActive),
+        _ if settled.is_none() && sites.first_role().is_some() => Some(RoleTrouble::NeedsConsent),
+        _ => None,
+    })
+}
+
+/// Makes a demoted site the standby if its source is promoted, without waiting for the next round.
+pub(crate) async fn end_handover(links: &Links, source: &Source) -> Result<(), Halt> {
+    let from = of(links, source);
+    if from != Some(SiteRole::HandingOver) {
+        return Ok(());
+    }
+    let broker = &links.broker;
+    let back = source.contact(broker).await?.link_back(broker).await?;
+    if back.is_some_and(|back| back.role == Some(SiteRole::Active)) {
+        source.propose(broker, LinkChange::Role { from, to: SiteRole::Standby }).await?;
+    }
+    Ok(())
 }
 
 /// The role of a link now.

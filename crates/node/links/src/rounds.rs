@@ -2,7 +2,7 @@
 //! access on the controller, and committed offsets on their coordinators.
 
 use std::{
-    mem::take,
+    mem::{replace, take},
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
@@ -10,7 +10,7 @@ use std::{
 use tokio::time::{Instant, sleep};
 use walrus_broker::disk;
 use walrus_host::spawn_blocking;
-use walrus_metadata::link::SiteRole;
+use walrus_link::roles::RoleTrouble;
 
 use crate::{
     access, compaction, groups, markers, role, schemas,
@@ -31,10 +31,12 @@ struct Rounds<'a> {
     source: &'a Source,
     configs_due: Instant,
     schemas_due: Instant,
+    /// How long the last copy of the schemas took.
+    schemas_took: Duration,
     /// What the last round has found, in the order of the names.
     mismatched: Vec<Mismatched>,
-    /// The role that both sites had in the last round.
-    shared_role: Option<SiteRole>,
+    /// What was wrong with the roles in the last round.
+    role_trouble: Option<RoleTrouble>,
 }
 
 /// Runs until the task is aborted.
@@ -45,8 +47,9 @@ pub(crate) async fn run(links: &Links, source: &Source) {
         source,
         configs_due: now,
         schemas_due: now,
+        schemas_took: Duration::ZERO,
         mismatched: Vec::new(),
-        shared_role: None,
+        role_trouble: None,
     };
     loop {
         check_disk(links).await;
@@ -73,7 +76,7 @@ impl Rounds<'_> {
     async fn copy(&mut self, round: &mut Round) -> Result<(), Halt> {
         // What an earlier round has found may be over, also if this round cannot reach the source.
         round.mismatched.clear();
-        round.shared_role = None;
+        round.role_trouble = None;
         let Self { links, source, .. } = *self;
         let is_controller = links.broker.controller.is_controller();
         if source.settings.is_paused || !is_controller {
@@ -101,15 +104,15 @@ impl Rounds<'_> {
     async fn copy_topics(&mut self, round: &mut Round) -> Result<(), Halt> {
         let Self { links, source, .. } = *self;
         let before = take(&mut self.mismatched);
-        let shared_before = self.shared_role.take();
+        let trouble_before = self.role_trouble.take();
         let metadata = links.broker.metadata();
         let contact = source.contact(&links.broker).await?;
         let found = survey(&links.broker, source, &contact).await?;
         round.mismatched = lasting(&found.mismatched, &before);
 
         let of_role = role::settle(links, source, &contact, &found, &metadata).await;
-        self.shared_role = of_role.clone().unwrap_or_default();
-        round.shared_role = self.shared_role.filter(|role| shared_before == Some(*role));
+        self.role_trouble = of_role.clone().unwrap_or_default();
+        round.role_trouble = self.role_trouble.filter(|now| trouble_before == Some(*now));
         self.mismatched.clone_from(&found.mismatched);
 
         if Instant::now() < self.configs_due {
@@ -128,7 +131,9 @@ impl Rounds<'_> {
         let began = Instant::now();
         if began >= self.schemas_due {
             round.conflicts = schemas::copy(self.links, self.source).await?;
-            self.schemas_due = began + began.elapsed() * SCHEMAS_SPACING;
+            // A single long copy, like the first, says nothing about the cost of the next.
+            let before = replace(&mut self.schemas_took, began.elapsed());
+            self.schemas_due = began + before.min(self.schemas_took) * SCHEMAS_SPACING;
         }
         Ok(())
     }

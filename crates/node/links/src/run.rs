@@ -45,6 +45,10 @@ impl ServesLinks for Links {
         Box::pin(async move { groups::admit(&self, group).await })
     }
 
+    fn problem(&self, link: &str) -> Option<String> {
+        self.rounds.lock().get(link)?.problem.why().map(ToString::to_string)
+    }
+
     fn forward(
         self: Arc<Self>,
         write: MirrorWrite,

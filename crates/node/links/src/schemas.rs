@@ -1,30 +1,36 @@
 //! Copies the schema registry of a link's source, with its ids. `schemas/plan.rs` decides what
 //! changes here. No id is ever deleted, because mirrors may still have records with it.
 
+mod moves;
 mod plan;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
+    time::Duration,
 };
 
 use serde::de::IgnoredAny;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use walrus_admin_api::{event::Severity, schema::Subjects};
 use walrus_broker::node_events;
 use walrus_frontend::{compilations, schema_edits::subjects};
 use walrus_host::spawn_blocking;
-use walrus_link::{report::Document, schemas::Summary, settings::Settings};
+use walrus_link::{report::Document, schemas::Summary, settings::Patterns};
 use walrus_metadata::{link::SiteRole, schemas::DIVERGED};
 use walrus_registry::Request;
-use walrus_schema_client::Registry;
+use walrus_schema_client::{Error, Registry};
 
-use self::plan::CopyPlan;
+use self::plan::{CopyPlan, Theirs};
 use crate::{
     role,
     source::{Halt, Source},
     state::Links,
 };
+
+/// The wait for one URL of a registry that has further ones.
+const PROBE_MAX: Duration = Duration::from_secs(2);
+const HTTP_SERVER_ERROR: u16 = 500;
 
 /// The subjects that cannot be copied, each with the reason.
 pub type Conflicts = BTreeMap<String, String>;
@@ -48,7 +54,7 @@ pub async fn copy(links: &Links, source: &Source) -> Result<Conflicts, Halt> {
         return Ok(links.schema_conflicts.lock().clone());
     }
     let began = Instant::now();
-    let theirs = read(links, source, scope).await?;
+    let theirs = Box::pin(read(links, source, scope)).await?;
     let ours = links.broker.metadata().schemas().clone();
     let wanted = source.settings.subjects.clone();
     let planned = compilations::run(move || CopyPlan::of(ours, theirs, &wanted)).await;
@@ -60,8 +66,8 @@ pub async fn copy(links: &Links, source: &Source) -> Result<Conflicts, Halt> {
     links.broker.change_schemas(plan.changes).await.map_err(Halt::Other)?;
     for subject in plan.replaced {
         let message = format!(
-            "link {} has replaced versions of subject {subject} by those of its source; their ids \
-             still resolve, in the subject {subject}{DIVERGED}",
+            "link {} has removed versions of subject {subject} that its source does not have; \
+             their ids still resolve, in the subject {subject}{DIVERGED}",
             source.name
         );
         node_events::add_own(&links.broker, Severity::Warn, message);
@@ -83,17 +89,18 @@ fn scope(links: &Links, source: &Source) -> Option<Scope> {
 }
 
 /// Reads the subjects that may differ from those here.
-async fn read(links: &Links, source: &Source, scope: Scope) -> Result<Subjects, Halt> {
+async fn read(links: &Links, source: &Source, scope: Scope) -> Result<Theirs, Halt> {
     // The summary only saves requests, so a source that does not show one is read in full.
     let summary = summary(links, source).await.ok().flatten();
     if summary.is_none() && scope == Scope::Diverged {
-        return Ok(Subjects::new());
+        return Ok(Theirs::default());
     }
-    let state = links.broker.metadata().schemas().clone();
+    let metadata = links.broker.metadata();
     let has_summary = summary.is_some();
     let summed = spawn_blocking(move || {
-        let known = if has_summary { Subjects::new() } else { subjects(&state) };
-        (Summary::of(&state), known)
+        let state = metadata.schemas();
+        let known = if has_summary { Subjects::new() } else { subjects(state) };
+        (Summary::of(state), known)
     });
     let (ours, known) = summed.await.map_err(failed)?;
     let is_wanted = |name: &String| {
@@ -107,12 +114,54 @@ async fn read(links: &Links, source: &Source, scope: Scope) -> Result<Subjects, 
     let mut names: BTreeSet<String> =
         summary.iter().flat_map(|theirs| theirs.0.keys().cloned()).collect();
     if scope == Scope::Diverged && !names.iter().any(is_wanted) {
-        return Ok(Subjects::new());
+        return Ok(Theirs::default());
+    }
+    let mut surplus = BTreeSet::new();
+    if let Some(theirs) = summary.as_ref().filter(|_| scope == Scope::All) {
+        surplus = with_surplus(links, source, &ours, theirs).await?;
     }
     let registry = connect(source).await?;
     names.extend(registry.scopes("").await.map_err(failed)?);
     names.retain(is_wanted);
-    registry.subjects(names, &known, |_, _| {}).await.map_err(failed)
+    names.extend(surplus.iter().cloned());
+    let mut read = registry.subjects(names, &known, |_, _| {}).await.map_err(failed)?;
+    for (name, subject) in &mut read.subjects {
+        // A registry adds the values that a subject inherits.
+        if let Some(summed) = summary.as_ref().and_then(|theirs| theirs.0.get(name)) {
+            subject.config.clone_from(&summed.config);
+        } else if surplus.contains(name) && subject.versions.is_empty() {
+            subject.config.clear();
+        }
+    }
+    let denied = read.denied.into_iter().map(|(name, why)| (name, why.to_string())).collect();
+    Ok(Theirs { subjects: read.subjects, denied, surplus })
+}
+
+/// The subjects of which only this site has a version or a config, although the two sites are meant
+/// to be equal. In a migration, a cluster may have subjects of its own.
+async fn with_surplus(
+    links: &Links,
+    source: &Source,
+    ours: &Summary,
+    theirs: &Summary,
+) -> Result<BTreeSet<String>, Halt> {
+    let has_surplus = |name: &&String| {
+        !theirs.covers(ours, name)
+            && !name.ends_with(DIVERGED)
+            && source.settings.subjects.matches(name)
+    };
+    let mut names: BTreeSet<String> = ours.0.keys().filter(has_surplus).cloned().collect();
+    // Registries whose ids collide have never been copies of each other.
+    if names.is_empty() || !ours.collisions(theirs).is_empty() {
+        return Ok(BTreeSet::new());
+    }
+    let back = source.contact(&links.broker).await?.link_back(&links.broker).await?;
+    let back = back.filter(|back| back.role == Some(SiteRole::Active));
+    let Some(copied_back) = back.and_then(|back| back.subjects).map(Patterns) else {
+        return Ok(BTreeSet::new());
+    };
+    names.retain(|name| copied_back.matches(name));
+    Ok(names)
 }
 
 /// The summary of the registry that is built into the source, if that is Walrus.
@@ -131,6 +180,7 @@ pub async fn fetch(links: &Links, request: &Request) -> Result<(), String> {
         let exists = registry.find::<IgnoredAny>(&path).await.map_err(failed)?.is_some();
         drop(registry);
         if exists {
+            role::end_handover(links, &source).await?;
             copy(links, &source).await?;
         }
         Ok::<(), Halt>(())
@@ -144,11 +194,25 @@ pub async fn subject_count(source: &Source) -> Result<usize, Halt> {
     Ok(subjects.map_err(failed)?.len())
 }
 
+/// The first URL of the setting `registry` that responds.
 async fn connect(source: &Source) -> Result<Registry, Halt> {
-    let Settings { registry, registry_config, .. } = source.settings.clone();
-    let read = move || {
-        Registry::at(&registry.unwrap_or_default(), registry_config.as_deref().map(Path::new))
-    };
+    let urls = source.settings.registry.as_deref().unwrap_or_default();
+    let (earlier, last) = urls.rsplit_once(',').unwrap_or(("", urls));
+    for url in earlier.split_terminator(',') {
+        let registry = registry_at(source, url).await?;
+        let probe = timeout(PROBE_MAX, registry.get::<IgnoredAny>("/config")).await;
+        // A rejection for lack of a permission shows that the registry works too.
+        if matches!(probe, Ok(Ok(_) | Err(Error::Refused { status: ..HTTP_SERVER_ERROR, .. }))) {
+            return Ok(registry);
+        }
+    }
+    registry_at(source, last).await
+}
+
+async fn registry_at(source: &Source, url: &str) -> Result<Registry, Halt> {
+    let url = url.trim().to_owned();
+    let properties = source.settings.registry_config.clone();
+    let read = move || Registry::at(&url, properties.as_deref().map(Path::new));
     spawn_blocking(read).await.map_err(failed)?.map_err(failed)
 }
 

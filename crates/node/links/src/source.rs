@@ -285,6 +285,18 @@ impl Contact {
         Ok(LinkReport::back_to(&broker.identity.cluster.to_string(), reports))
     }
 
+    /// Why the link back fails, on any node of a source that reports one.
+    pub async fn problem_of_link_back(&self, broker: &Broker) -> Result<Option<String>, Halt> {
+        let config = Document::Links.config();
+        let mut reports: Vec<LinkReport> = Vec::new();
+        for json in self.client.cluster_config_by_node(config, LIMITS.connect).await? {
+            let of_node = serde_json::from_str::<Vec<_>>(&json);
+            reports.extend(of_node.map_err(|why| Halt::Other(format!("{config}: {why}")))?);
+        }
+        let back = LinkReport::back_to(&broker.identity.cluster.to_string(), reports);
+        Ok(back.and_then(|back| back.problem))
+    }
+
     /// Fails if the source is too old for the way back. Such a source takes plain records, and
     /// would fail only later: at the first transaction, at a restart, or at `demote`.
     pub async fn check_way_back(&self) -> Result<(), ApiError> {

@@ -12,8 +12,8 @@ use walrus_admin_api::{finding::Finding, link::SiteComparison};
 use walrus_broker::{Broker, retries::Retries};
 use walrus_frontend::Frontend;
 use walrus_kafka_client::{Client, Located};
-use walrus_link::settings::Settings;
-use walrus_metadata::{Metadata, link::SiteRole};
+use walrus_link::{roles::RoleTrouble, settings::Settings};
+use walrus_metadata::Metadata;
 use walrus_types::{Offset, TimestampMs, TopicPartition};
 
 use crate::{
@@ -71,8 +71,8 @@ pub struct Round {
     pub conflicts: Conflicts,
     /// A sentence for each ACL, quota or user that does not follow. Only the controller has any.
     pub access_left_out: Vec<String>,
-    /// The role that both sites have, if that has lasted. Only the controller has one.
-    pub shared_role: Option<SiteRole>,
+    /// What is wrong with the roles, if that has lasted. Only the controller has one.
+    pub role_trouble: Option<RoleTrouble>,
     pub problem: Problem,
 }
 

@@ -7,7 +7,10 @@ use walrus_broker::{
     Broker,
     ask::{self, ANSWER_MAX},
 };
-use walrus_config::topic::copied::{Copied, is_copied};
+use walrus_config::topic::{
+    copied::{Copied, is_copied},
+    validation::is_about_schemas,
+};
 use walrus_host::{random, spawn_blocking};
 use walrus_kafka_client::{At, Config};
 use walrus_link::roles::is_about_retention;
@@ -48,16 +51,34 @@ pub(crate) async fn copy(
     if links.broker.metadata().link(&source.name).is_some_and(|link| link.cluster.is_none()) {
         source.propose(&links.broker, LinkChange::Pin(contact.cluster.clone())).await?;
     }
-    let mut left_out = Vec::new();
-    let mut failure = None;
+    let mut wanted = Vec::new();
     for theirs in &survey.mirrored {
-        let name = &theirs.name;
         // During a planned switch each site is a mirror of the other, and one of them has older
         // configs. The promotion copies the newer ones.
-        let is_switching =
-            survey.mirrored_from_here.contains(name) && !planted::is("switch-reverts-config");
-        let scope = if is_switching { Scope::NewPartitions } else { scope };
-        match copy_one(links, source, contact, theirs, scope).await {
+        let is_switching = survey.mirrored_from_here.contains(&theirs.name)
+            && !planted::is("switch-reverts-config");
+        wanted.push((*theirs, if is_switching { Scope::NewPartitions } else { scope }));
+    }
+    copy_each(links, source, contact, &wanted).await
+}
+
+/// As [`copy`], for any topics of the source, each with its own scope.
+pub async fn copy_each(
+    links: &Links,
+    source: &Source,
+    contact: &Contact,
+    wanted: &[(&walrus_kafka_client::Topic, Scope)],
+) -> Result<Vec<String>, Halt> {
+    let with_configs = wanted.iter().filter(|(_, scope)| *scope == Scope::WithConfigs);
+    let names: Vec<&str> = with_configs.map(|(theirs, _)| theirs.name.as_str()).collect();
+    // A request for each topic would take minutes between distant sites. If one topic makes this
+    // request fail, each is asked for below, so that the others are still copied.
+    let mut read = contact.client.all_topic_configs(&names).await.unwrap_or_default();
+    let mut left_out = Vec::new();
+    let mut failure = None;
+    for (theirs, scope) in wanted {
+        let name = &theirs.name;
+        match copy_one(links, source, contact, theirs, *scope, read.remove(name)).await {
             Ok(rejected) => {
                 left_out.extend(rejected.iter().map(|why| format!("a config of {name}: {why}")));
             }
@@ -68,19 +89,15 @@ pub(crate) async fn copy(
     failure.map_or(Ok(left_out), Err)
 }
 
-/// The configs that a mirror takes from a topic of the source.
-pub async fn configs(contact: &Contact, topic: &str) -> Result<Copied, Halt> {
-    let configs = contact.client.topic_configs(topic).await?;
-    Ok(Copied::of(configs.iter().filter_map(Config::parts)))
-}
-
 /// Creates or updates the mirror of one topic. Returns why some of its configs were rejected.
-pub async fn copy_one(
+/// `read` are the configs at the source, if the caller has them.
+async fn copy_one(
     links: &Links,
     source: &Source,
     contact: &Contact,
     theirs: &walrus_kafka_client::Topic,
     scope: Scope,
+    read: Option<Vec<Config>>,
 ) -> Result<Vec<String>, Halt> {
     let broker = &links.broker;
     let ours = broker.metadata().topic_named(&theirs.name).cloned();
@@ -89,11 +106,22 @@ pub async fn copy_one(
     if missing == 0 && scope == Scope::NewPartitions {
         return Ok(Vec::new());
     }
-    let Copied { configs, refused, is_of_walrus } = configs(contact, &theirs.name).await?;
+    let read = match read {
+        Some(read) => read,
+        None => contact.client.topic_configs(&theirs.name).await?,
+    };
+    let mut copied = Copied::of(read.iter().filter_map(Config::parts));
+    // Other brokers validate in other ways, so their operators set these configs here.
+    let validates = copied.is_of_walrus && source.settings.registry.is_some();
+    if validates {
+        copied.configs.append(&mut copied.validation);
+    }
+    let refused = copied.left_out();
+    let Copied { configs, is_of_walrus, .. } = copied;
     if let Some(ours) = &ours
         && scope == Scope::WithConfigs
     {
-        let changes = config_changes(ours, &configs, source.settings.keeps);
+        let changes = config_changes(ours, &configs, source.settings.keeps, validates);
         if !changes.is_empty() {
             source.propose(broker, LinkChange::Configs(ours.id, changes)).await?;
         }
@@ -129,6 +157,7 @@ fn config_changes(
     ours: &Topic,
     theirs: &BTreeMap<String, String>,
     link_keeps: bool,
+    validates: bool,
 ) -> Vec<(String, Option<String>)> {
     let topic_keeps = ours.linked().is_some_and(|linked| linked.demotion.keeps_retention);
     let only_ours = ours.configs().keys().filter(|name| !theirs.contains_key(*name));
@@ -136,7 +165,8 @@ fn config_changes(
     for name in theirs.keys().chain(only_ours) {
         let is_decided_here = (link_keeps && name.starts_with("retention."))
             || (topic_keeps && is_about_retention(name));
-        if is_copied(name) && !is_decided_here && ours.configs().get(name) != theirs.get(name) {
+        let is_followed = is_copied(name) || (validates && is_about_schemas(name));
+        if is_followed && !is_decided_here && ours.configs().get(name) != theirs.get(name) {
             changes.push((name.clone(), theirs.get(name).cloned()));
         }
     }

@@ -23,7 +23,9 @@ pub fn is_copied(name: &str) -> bool {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Copied {
     pub configs: BTreeMap<String, String>,
-    /// Why configs were left out, one sentence each.
+    /// The configs for the validation of records, which only a link with a registry can copy.
+    pub validation: BTreeMap<String, String>,
+    /// Why other configs were left out, one sentence each.
     pub refused: Vec<String>,
     /// Whether the source is Walrus.
     pub is_of_walrus: bool,
@@ -48,10 +50,7 @@ impl Copied {
             }
             copied.is_of_walrus |= name.starts_with("walrus.");
             if is_set && is_about_schemas(name) {
-                // Without the schemas, the promoted topic would refuse all records.
-                copied
-                    .refused
-                    .push(format!("{name}={value}: set it here when the schemas are here"));
+                copied.validation.insert(name.to_owned(), value.to_owned());
             }
             if is_copied(name) && (is_set || is_copied_if_inherited(name, value, &defaults)) {
                 match check(name, value) {
@@ -73,6 +72,16 @@ impl Copied {
             }
         }
         copied
+    }
+
+    /// Why the configs are left out that are not in `configs`, one sentence each.
+    pub fn left_out(&self) -> Vec<String> {
+        let mut sentences = self.refused.clone();
+        for (name, value) in &self.validation {
+            // Without the schemas, the promoted topic would refuse all records.
+            sentences.push(format!("{name}={value}: set it here when the schemas are here"));
+        }
+        sentences
     }
 
     /// Gives the mirror the limits that are in force at a Kafka. There, the limit for both

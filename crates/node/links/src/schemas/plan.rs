@@ -4,7 +4,7 @@
 //! more than its number. A version that is in the way moves to the subject `SUBJECT.diverged`, where
 //! its id still resolves. What cannot be solved like that is a conflict of that subject alone.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::collections::BTreeSet;
 
 use walrus_admin_api::{
     edit::Edit,
@@ -14,9 +14,19 @@ use walrus_frontend::schema_edits::{planned, subjects};
 use walrus_link::settings::Patterns;
 use walrus_metadata::schemas::{DIVERGED, SchemaChange, SchemaId, SchemaRefusal, Schemas};
 use walrus_registry::settings;
-use walrus_types::planted;
 
-use super::Conflicts;
+use super::{Conflicts, moves};
+
+/// What was read of the source.
+#[derive(Debug, Default)]
+pub(super) struct Theirs {
+    /// The subjects that may differ.
+    pub subjects: Subjects,
+    /// The subjects that the link may not read.
+    pub denied: Conflicts,
+    /// The subjects that must have no version here that the source lacks.
+    pub surplus: BTreeSet<String>,
+}
 
 #[derive(Debug)]
 pub(super) struct CopyPlan {
@@ -29,14 +39,20 @@ pub(super) struct CopyPlan {
 }
 
 impl CopyPlan {
-    /// `theirs` has the subjects that may differ, and `wanted` is the setting `subjects`.
-    pub(super) fn of(state: Schemas, mut theirs: Subjects, wanted: &Patterns) -> Self {
-        let mut plan = Self {
-            state,
-            changes: Vec::new(),
-            conflicts: Conflicts::new(),
-            replaced: BTreeSet::new(),
-        };
+    /// `wanted` is the setting `subjects`.
+    pub(super) fn of(state: Schemas, theirs: Theirs, wanted: &Patterns) -> Self {
+        let Theirs { subjects: mut theirs, denied, surplus } = theirs;
+        let mut plan =
+            Self { state, changes: Vec::new(), conflicts: denied, replaced: BTreeSet::new() };
+        for subject in surplus {
+            // An alias hides the versions of its subject.
+            let shown = theirs.get(&subject).filter(|shown| !shown.config.contains_key("alias"));
+            if let Some(shown) = shown
+                && let Err(why) = plan.make_room(&subject, &shown.versions, Vec::new())
+            {
+                plan.conflicts.insert(subject, why);
+            }
+        }
         for subject in theirs.values_mut() {
             subject.config.retain(|key, _| settings::is_known(key));
         }
@@ -58,21 +74,21 @@ impl CopyPlan {
     fn add_version(
         &mut self,
         subject: String,
-        mut version: SchemaVersion,
+        version: SchemaVersion,
         theirs: &Subjects,
         wanted: &Patterns,
     ) -> Result<(), String> {
+        let id = SchemaId::new(&subject, version.id.ok_or("a version has no id")?);
+        // The other site keeps each id that was deleted here for good, but it must not come back.
+        if subject.ends_with(DIVERGED) && self.state.is_spent(&id) {
+            return Ok(());
+        }
         for reference in &version.references {
             // The number in the reference may mean another schema here.
             let target = reference.subject_from(&subject);
             if self.conflicts.contains_key(&target) || !wanted.matches(&target) {
                 return Err(format!("it refers to the subject {target}, which is not copied"));
             }
-        }
-        let id = version.id.ok_or("a version has no id")?;
-        if subject.ends_with(DIVERGED) {
-            let known = self.state.version_with(&subject, &SchemaId::new(&subject, id));
-            version.version = known.unwrap_or_else(|| next_version(&self.state, &subject));
         }
         let edit = Edit::Schema { subject: subject.clone(), version };
         let (import, _) = planned(&self.state, &edit).map_err(|why| why.to_string())?;
@@ -81,10 +97,7 @@ impl CopyPlan {
             Err(SchemaRefusal::VersionTaken(_)) if !self.conflicts.contains_key(&subject) => {
                 let their_versions =
                     theirs.get(&subject).map_or(&[][..], |theirs| &theirs.versions);
-                let moves = self.moves(&subject, their_versions);
-                self.apply([moves, import].concat()).map_err(|why| explained(&why))?;
-                self.replaced.insert(subject);
-                Ok(())
+                self.make_room(&subject, their_versions, import)
             }
             other => other.map_err(|why| explained(&why)),
         }
@@ -104,83 +117,76 @@ impl CopyPlan {
         Ok(())
     }
 
-    /// The changes that move away all versions of a subject that the source does not have. Each id
-    /// gets its new version before it loses the old one, so the changes may be split anywhere.
-    fn moves(&self, subject: &str, theirs: &[SchemaVersion]) -> Vec<SchemaChange> {
-        let diverged: Arc<str> = format!("{subject}{DIVERGED}").into();
-        let mut number = next_version(&self.state, &diverged);
-        let mut changes = Vec::new();
-        let mut removed = Vec::new();
-        let mut ours: Vec<_> = self.state.versions_of(subject).collect();
-        ours.reverse();
-        for (place, version) in ours {
-            let id = SchemaId::new(subject, version.id);
-            let is_shared = theirs
-                .iter()
-                .any(|theirs| theirs.version == place.1 && theirs.id == Some(version.id));
-            let Some(schema) = self.state.get(&id).filter(|_| !is_shared) else { continue };
-            removed.push(place.1);
-            if self.state.version_with(&diverged, &id).is_none() && !planted::is("replaced-id-lost")
-            {
-                changes.push(SchemaChange::Import {
-                    place: (Arc::clone(&diverged), number),
-                    id: version.id,
-                    is_deleted: true,
-                    schema: Arc::clone(schema),
-                });
-                number = number.saturating_add(1);
+    /// Moves away all versions of a subject that the source does not have, and then makes `import`.
+    fn make_room(
+        &mut self,
+        subject: &str,
+        theirs: &[SchemaVersion],
+        import: Vec<SchemaChange>,
+    ) -> Result<(), String> {
+        let mut only_ours = Vec::new();
+        for (place, version) in self.state.versions_of(subject) {
+            let is_same =
+                |theirs: &SchemaVersion| theirs.version == place.1 && theirs.id == Some(version.id);
+            if !theirs.iter().any(is_same) {
+                only_ours.push(place.clone());
             }
         }
-        changes.push(SchemaChange::Delete {
-            subject: subject.into(),
-            versions: removed,
-            is_permanent: true,
-        });
-        changes
-    }
-}
-
-fn next_version(state: &Schemas, subject: &str) -> i32 {
-    let newest = state.versions_of(subject).next();
-    newest.map_or(1, |((_, number), _)| number.saturating_add(1))
-}
-
-/// The advice in the texts of these refusals is meant for an import by hand.
-fn explained(why: &SchemaRefusal) -> String {
-    match why {
-        SchemaRefusal::IdTaken(id) => {
-            format!("the id {id} means another schema here, so records with that id are misread")
+        let has_any = !only_ours.is_empty();
+        let moves = moves::of(&self.state, only_ours);
+        self.apply([moves, import].concat()).map_err(|why| explained(&why))?;
+        if has_any {
+            self.replaced.insert(subject.to_owned());
         }
-        SchemaRefusal::Referenced { place: (subject, number), by } => format!(
-            "version {number} of {subject} is another schema here, and schema {by} refers to it"
-        ),
-        other => other.to_string(),
+        Ok(())
     }
+}
+
+/// The advice in the text of this refusal is meant for an import by hand.
+fn explained(why: &SchemaRefusal) -> String {
+    if let SchemaRefusal::IdTaken(id) = why {
+        return format!(
+            "the id {id} means another schema here, so records with that id are misread"
+        );
+    }
+    why.to_string()
 }
 
 #[cfg(test)]
 mod tests {
+    use walrus_admin_api::schema::SchemaReference;
+
     use super::*;
 
-    /// A registry with these versions: a subject, an id, and a primitive type of Avro.
+    /// A registry with these versions: a subject, an id, and a primitive type of Avro. A version
+    /// whose type is `null` refers to the one before it.
     fn registry(versions: &[(&str, i32, &str)]) -> Schemas {
         let mut state = Schemas::default();
+        let mut last = None;
         for (subject, id, primitive) in versions {
+            let is_moved = subject.ends_with(DIVERGED);
+            let next = i32::try_from(state.versions_of(subject).count()).unwrap() + 1;
+            let number = if is_moved { *id } else { next };
             let version = SchemaVersion {
-                version: next_version(&state, subject),
+                version: number,
                 id: Some(*id),
                 format: "AVRO".to_owned(),
                 schema: format!("\"{primitive}\""),
+                references: last.take().filter(|_| *primitive == "null").into_iter().collect(),
                 ..SchemaVersion::default()
             };
-            let edit = Edit::Schema { subject: (*subject).to_owned(), version };
+            let subject = (*subject).to_owned();
+            let name = String::new();
+            last = Some(SchemaReference { name, subject: subject.clone(), version: number });
+            let edit = Edit::Schema { subject, version };
             state = state.changed(None, &planned(&state, &edit).unwrap().0).unwrap();
         }
         state
     }
 
     fn copy(ours: &Schemas, theirs: &Schemas) -> CopyPlan {
-        CopyPlan::of(ours.clone(), subjects(theirs), &Patterns("*".to_owned()))
+        let theirs = Theirs { subjects: subjects(theirs), ..Theirs::default() };
+        CopyPlan::of(ours.clone(), theirs, &Patterns("*".to_owned()))
     }
 
     fn ids(state: &Schemas, subject: &str) -> Vec<i32> {
@@ -198,6 +204,35 @@ mod tests {
         assert_eq!(ids(&plan.state, "t"), [1, 9]);
         assert_eq!(ids(&plan.state, "t.diverged"), [2, 3]);
         assert_eq!(copy(&plan.state, &theirs).changes, []);
+    }
+
+    #[test]
+    fn a_schema_that_refers_to_a_replaced_version_keeps_its_meaning_at_both_sites() {
+        let ours = registry(&[("common", 1, "int"), ("t", 2, "null")]);
+        let theirs = registry(&[("common", 8, "long"), ("t", 9, "null")]);
+        let plan = copy(&ours, &theirs);
+        assert_eq!(plan.conflicts, Conflicts::new());
+        let back = copy(&theirs, &plan.state);
+        assert_eq!(back.conflicts, Conflicts::new());
+        for state in [&plan.state, &back.state] {
+            for (id, target) in [(2, 1), (9, 8)] {
+                let place = state.get(&SchemaId::new("t", id)).unwrap().needs("t").next().unwrap();
+                assert_eq!(state.at(&place).unwrap().0.id, target);
+            }
+        }
+    }
+
+    #[test]
+    fn a_version_that_the_source_has_deleted_for_good_leaves_its_subject_and_never_returns() {
+        let ours = registry(&[("t", 1, "int"), ("t", 2, "long")]);
+        let deletion =
+            SchemaChange::Delete { subject: "t".into(), versions: vec![2], is_permanent: true };
+        let source = ours.changed(None, &[deletion]).unwrap();
+        let surplus = BTreeSet::from(["t".to_owned()]);
+        let theirs = Theirs { subjects: subjects(&source), surplus, ..Theirs::default() };
+        let plan = CopyPlan::of(ours, theirs, &Patterns("*".to_owned()));
+        assert_eq!((ids(&plan.state, "t"), ids(&plan.state, "t.diverged")), (vec![1], vec![2]));
+        assert_eq!(copy(&source, &plan.state).changes, []);
     }
 
     #[test]

@@ -110,7 +110,7 @@ pub(super) fn on_topic(topic: &Topic, configs: &[Config], formats: Formats) -> V
     }
     let copied = Copied::of(configs.iter().filter_map(Config::parts));
     advice.extend(on_timestamps(configs, &copied));
-    for why in copied.refused {
+    for why in copied.left_out() {
         advice.push(Advice::changes(why, "the mirror will not have this config"));
     }
     let old_format_config = old_format_config(configs, formats);

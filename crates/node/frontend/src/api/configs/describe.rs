@@ -46,7 +46,7 @@ pub(crate) fn begin(
         }
         let shown = resource.and_then(|resource| {
             if let Some(document) = site::asked_for(&resource, asked) {
-                return Ok(vec![site::shown(&frontend.broker.metadata(), &head.access, document)?]);
+                return Ok(vec![site::shown(frontend, &head.access, document)?]);
             }
             permit(&head.access, &resource)?;
             shown(frontend, &resource, asked)
