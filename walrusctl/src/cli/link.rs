@@ -83,7 +83,8 @@ Examples:
     ///
     /// Compares topics, ranges of offsets, configs, offsets of groups, schemas, users, ACLs and
     /// quotas, and reads no record. The exit status is 10 if something differs, and 9 if something
-    /// could not be compared. Records that the link is about to copy do not count.
+    /// could not be compared. Records that the link is about to copy do not count, nor do the
+    /// administrators of each site if the link copies access. A source that is down gives status 6.
     #[command(after_help = "\
 Examples:
   walrusctl link compare from-a")]
@@ -273,7 +274,7 @@ pub struct LinkSettings {
     /// Forward records that producers write to a mirror to the source
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub forward: Option<String>,
-    /// Also copy this schema registry, with its ids
+    /// Also copy this schema registry, with its ids; several URLs with commas are tried in turn
     #[arg(long, value_name = "URL")]
     pub registry: Option<String>,
     /// A file on each node with the properties of a serializer, for TLS and login

@@ -40,6 +40,9 @@ pub struct LinkStatus {
     pub topics: Vec<LinkTopic>,
     pub groups: Vec<LinkGroup>,
     pub findings: Vec<Finding>,
+    /// Why the last round over topics, groups, schemas and access has failed on some node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -75,6 +78,9 @@ pub struct LinkPartition {
     pub state: LinkState,
     /// Whether the link writes it.
     pub is_mirror: bool,
+    /// Whether its leader has damaged records that are not healed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_damaged: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
     /// The high watermark here.
@@ -135,6 +141,11 @@ impl LinkState {
 }
 
 impl LinkTopic {
+    /// Whether the source has deleted the topic, so that the mirror cannot be promoted.
+    pub const fn has_lost_source(&self) -> bool {
+        matches!(self.sum.state, LinkState::SourceGone | LinkState::SourceRecreated)
+    }
+
     /// Whether the link writes one of its partitions.
     pub fn has_mirror(&self) -> bool {
         self.partitions.iter().any(|partition| partition.is_mirror)
@@ -229,7 +240,7 @@ pub struct LinkPlan {
     /// How the two clusters differ. `effects` has the first differences.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<SiteComparison>,
-    /// Which site accepts writes if a switch does not finish, and how to go on or back.
+    /// Which site accepts writes if a switch does not finish, and how to continue or go back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub if_unfinished: Option<String>,
     /// A rewind would also remove older records that the source lacks. The caller saves the records

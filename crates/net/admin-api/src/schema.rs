@@ -32,8 +32,8 @@ kind!(RegistryResponse, "RegistryResponse");
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TopicIds {
-    /// A link has copied records of the topic without their registry, so an id below this one may
-    /// be that of another registry.
+    /// A link has copied records of the topic without all their schemas, so an id below this one
+    /// may be that of another registry.
     pub foreign_below: i32,
 }
 

@@ -11,7 +11,6 @@ use walrus_frontend::{
 };
 use walrus_metadata::{
     Command, Feature, Metadata, Reply,
-    link::REGISTRY,
     schemas::{RANGED_ID_MIN, SchemaRefusal},
 };
 use walrus_raft::ProposeError;
@@ -75,7 +74,7 @@ async fn answer(
 ) -> Result<Response, Error> {
     let metadata = operator.broker.metadata();
     if let Some(topic) = request.topic() {
-        return Ok(Response::json(json!(ids_of_topic(&metadata, topic))));
+        return Ok(Response::json(json!(ids_of_topic(operator, topic).await)));
     }
     let has_contexts = metadata.schemas().last_ids().iter().any(|(context, _)| !context.is_empty());
     let mut without_quorum = None;
@@ -97,10 +96,8 @@ async fn answer(
     }
 }
 
-fn ids_of_topic(metadata: &Metadata, topic: &str) -> TopicIds {
-    let linked = metadata.topic_named(topic).and_then(|topic| topic.linked());
-    let link = linked.and_then(|linked| metadata.link(&linked.link));
-    let has_foreign_ids = link.is_some_and(|link| !link.settings.contains_key(REGISTRY));
+async fn ids_of_topic(operator: &Operator, topic: &str) -> TopicIds {
+    let has_foreign_ids = crate::links::uncopied_schemas::may_be_in(operator, topic).await;
     TopicIds { foreign_below: if has_foreign_ids { RANGED_ID_MIN } else { 0 } }
 }
 

@@ -6,7 +6,7 @@ use tokio::time::sleep;
 use walrus_admin_api::{
     Code,
     event::JournalNote,
-    link::{LinkAction, LinkPartition, LinkPlan, LinkRequest, LinkState},
+    link::{LinkAction, LinkPartition, LinkPlan, LinkRequest, LinkState, LinkStatus},
     plan::Wanted,
     preview::Preview,
     printable,
@@ -62,7 +62,10 @@ pub(super) async fn of_topics(
     follows_source: bool,
 ) -> Result<(), Failure> {
     let unlinked = unlinked_topics(client, &which, &action).await?;
-    let Selection { link, topics } = find::topics(client, &which, &unlinked).await?;
+    let Selection { link, mut topics } = find::topics(client, &which, &unlinked).await?;
+    if matches!(action, LinkAction::Promote { .. }) {
+        leave_out_lost_mirrors(console, &which, &link, &mut topics);
+    }
     let request = LinkRequest { follows_source, ..LinkRequest::new(link.link, action, topics) };
     let consent = &which.consent;
     let mut plan = plan(client, &request).await?;
@@ -101,7 +104,28 @@ pub(super) async fn of_topics(
     console.show(&done, |_| DONE.to_owned())
 }
 
-/// Adds to the failure of a switch which site accepts writes, and how to go on or back.
+/// A pattern does not stand for the mirrors of topics that the source has deleted, or one of them
+/// would hold up each switch.
+fn leave_out_lost_mirrors(
+    console: &Console,
+    which: &LinkTopics,
+    link: &LinkStatus,
+    topics: &mut Vec<String>,
+) {
+    for mirror in link.topics.iter().filter(|topic| topic.has_lost_source()) {
+        let name = &mirror.sum.topic;
+        if topics.len() > 1 && topics.contains(name) && !which.topics.contains(name) {
+            topics.retain(|other| other != name);
+            console.note(format_args!(
+                "{} stays a mirror, because the source no longer shows it; delete it, or keep it \
+                 with walrusctl link failover",
+                printable(name)
+            ));
+        }
+    }
+}
+
+/// Adds to the failure of a switch which site accepts writes, and how to continue or go back.
 fn with_way_on(mut failure: Failure, plan: &LinkPlan) -> Failure {
     if let Some(advice) = &plan.if_unfinished
         && failure.exit == Exit::Running

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use walrus_admin_api::{
     finding::count,
-    link::{LinkAction, LinkRequest, SiteComparison},
+    link::{LinkAction, LinkRequest, SiteComparison, SiteDifference},
     printable,
 };
 use walrus_admin_client::Client;
@@ -20,7 +20,7 @@ use crate::{
 pub(super) async fn run(client: &Client, console: &Console, link: String) -> Result<(), Failure> {
     let mut comparison = request(client, link, BTreeMap::new()).await?;
     console.show(&comparison, text)?;
-    comparison.retain(|found| !found.is_lag);
+    comparison.retain(SiteDifference::counts);
     if let Some(first) = comparison.differences.first() {
         return Err(Failure::new(Exit::Differs, "the clusters differ", first.to_string()));
     }
@@ -51,8 +51,9 @@ pub(super) fn text(comparison: &SiteComparison) -> String {
     };
     let mut rows = Vec::new();
     for found in &comparison.differences {
+        let remark = if found.is_local { " (left on purpose)" } else { "" };
         rows.push(vec![
-            found.kind.clone(),
+            found.kind.clone() + remark,
             found.name.clone(),
             cell(&found.here),
             cell(&found.source),

@@ -206,7 +206,7 @@ codes! {
             means "a group has had [other offsets](links.md#groups) here than at the source for \
                 30 s. The link does not overwrite them",
             remedy "reset or delete the group in the cluster whose offsets are wrong";
-        LinkSchemaConflict = "link_schema_conflict", "warning",
+        LinkSchemaConflict = "link_schema_conflict", "warning; a note once the subject is excluded",
             means "a link cannot copy a subject, or an id means different schemas at the two sites",
             remedy "see [conflicts](second-site.md#conflicts)";
         LinkWithoutSchemas = "link_without_schemas", "warning; a note if the source has another registry",

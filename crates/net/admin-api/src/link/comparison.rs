@@ -28,6 +28,10 @@ pub struct SiteDifference {
     /// Whether these are the newest records, which a link that works is about to copy.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_lag: bool,
+    /// Whether a link leaves it on purpose: the administrators of each site, and the ids of deleted
+    /// schemas that the standby keeps.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_local: bool,
     /// The topic to which it belongs, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic: Option<String>,
@@ -77,9 +81,17 @@ impl SiteComparison {
 }
 
 impl SiteDifference {
+    /// Whether two sites that work as they should would not have it.
+    pub const fn counts(&self) -> bool {
+        !self.is_lag && !self.is_local
+    }
+
     /// Whether the source has older records that are not here, so that the copy is partial.
     pub fn is_missing_history(&self) -> bool {
-        self.kind == Compared::Records && !self.is_lag && self.source.is_some()
+        self.kind == Compared::Records
+            && !self.is_lag
+            && self.source.is_some()
+            && self.here.is_none()
     }
 }
 

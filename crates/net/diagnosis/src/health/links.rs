@@ -162,7 +162,7 @@ pub fn schema_conflict(link: &str, subject: &str, why: &str) -> Finding {
 /// The way out of a conflict.
 pub fn without_subject(link: &str, subject: &str) -> String {
     let patterns = in_shell(&format!("*,!{subject}")).to_string();
-    format!("to go on without that subject: walrusctl link alter {link} --subjects {patterns}")
+    format!("to continue without that subject: walrusctl link alter {link} --subjects {patterns}")
 }
 
 /// Both sites have the same role: both change schemas and access, or neither does.
@@ -178,6 +178,19 @@ pub fn same_role(link: &str, are_active: bool) -> Finding {
         format!("schemas and access can be changed neither here nor at the source of link {link}");
     warning(FindingCode::LinkNoWriter, subject, what)
         .next("at the site that should accept writes: walrusctl link promote '*'")
+}
+
+/// `demoted` is a mirror of the link, or the name of a link that has none.
+pub fn role_needs_consent(link: &str, demoted: &str) -> Finding {
+    let what = format!(
+        "link {link} copies no access yet, because that would replace the ACLs or users of a \
+         cluster that may be in use"
+    );
+    warning(FindingCode::LinkTwoWriters, format!("role of {link}"), what).next(format!(
+        "if this is the standby, read the plan of: walrusctl link demote {} --link {link}; if \
+         this site has the clients, create the link of the other site",
+        in_shell(demoted)
+    ))
 }
 
 pub fn access_left_out(link: &str, sentences: &[String]) -> Option<Finding> {

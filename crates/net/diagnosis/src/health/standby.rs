@@ -18,11 +18,15 @@ pub fn finding(link: &LinkStatus) -> Option<Finding> {
 pub fn sentence(link: &LinkStatus) -> Option<String> {
     let mut mirrors = Vec::new();
     let mut leaderless = Vec::new();
+    let mut damaged = Vec::new();
     for topic in &link.topics {
         for partition in topic.partitions.iter().filter(|partition| partition.is_mirror) {
             mirrors.push(partition);
             if partition.end.is_none() {
                 leaderless.push(format!("{}/{}", topic.sum.topic, partition.partition));
+            }
+            if partition.is_damaged {
+                damaged.push(format!("{}/{}", topic.sum.topic, partition.partition));
             }
         }
     }
@@ -34,6 +38,13 @@ pub fn sentence(link: &LinkStatus) -> Option<String> {
     if !leaderless.is_empty() {
         return Some(format!(
             "a failover of link {name} would not finish, because no leader here has reported {leaderless}"
+        ));
+    }
+    let damaged = listed(damaged.into_iter(), "");
+    if !damaged.is_empty() {
+        return Some(format!(
+            "after a failover of link {name}, clients might not read {damaged}, where records are \
+             damaged; to copy such a topic again, delete it here and run walrusctl link retry"
         ));
     }
     let lacking = match &link.comparison {
@@ -71,7 +82,7 @@ fn lacking(comparison: &SiteComparison) -> String {
     let mut kinds = Vec::new();
     for kind in Compared::ALL {
         let of_kind = comparison.differences.iter().filter(|found| found.kind == *kind);
-        let mut lacking = of_kind.filter(|found| found.source.is_some() && !found.is_lag);
+        let mut lacking = of_kind.filter(|found| found.source.is_some() && found.counts());
         if let Some(first) = lacking.next() {
             let more = if lacking.next().is_some() { " and more" } else { "" };
             kinds.push(format!("{} {}{more}", kind.name(), first.name));

@@ -93,6 +93,7 @@ impl Draft {
             }
         }
         draft.check_new_topics();
+        draft.plan.effects.extend(links::access::effects_of_edits(&draft.before, &draft.after));
         draft
     }
 

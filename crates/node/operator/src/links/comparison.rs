@@ -8,28 +8,32 @@ use std::collections::{BTreeMap, BTreeSet};
 use walrus_admin_api::{
     finding::count,
     link::{Compared, LinkStatus, SiteComparison, SiteDifference},
+    topic::listed,
 };
 use walrus_broker::{Broker, INTERNAL_TOPICS};
 use walrus_config::topic::{
     TopicConfig,
     copied::{Copied, is_copied},
     entry,
+    validation::is_about_schemas,
 };
 use walrus_kafka_client::{At, Config};
 use walrus_link::{
     access::{self, Access},
     report::Document,
     schemas::{Summary, topic_of},
+    topics::SourceWriter,
 };
 use walrus_links::source::{Contact, Halt, Source};
-use walrus_metadata::{Metadata, Topic};
+use walrus_metadata::{Metadata, Topic, link::WRITER_CONFIG, schemas::DIVERGED};
 use walrus_types::Offset;
+
+use super::inventories::{
+    Inventory, of_admins, of_ends, of_quotas, of_rules, of_subject, of_users, offsets,
+};
 
 /// The greatest number of differences of one kind that are listed.
 const OF_KIND_MAX: usize = 200;
-
-/// What one site has of one kind: a description of each thing, by its name.
-type Inventory = BTreeMap<String, String>;
 
 /// A topic that both sites have.
 pub(super) struct Pair<'a> {
@@ -62,7 +66,7 @@ impl<'a> Scope<'a> {
     }
 }
 
-/// `status` has the ends of the partitions and the offsets of groups.
+/// `status` has our ends of the partitions and the offsets of groups.
 ///
 /// # Errors
 /// The source does not respond.
@@ -81,12 +85,15 @@ pub(super) async fn of(
     let pairs = comparing.topics(source, &contact, scope);
     let of_starts = comparing.starts(&contact, &pairs).await;
     comparing.note("the first offsets of partitions", of_starts);
-    comparing.ends_and_groups(status, scope);
+    let of_ends = comparing.ends(&contact, &pairs, status).await;
+    comparing.note("the last offsets of partitions", of_ends);
+    let of_groups = comparing.groups(source, status, scope);
+    comparing.note("the offsets of groups", of_groups);
     let of_configs = comparing.configs(&contact, &pairs).await;
     comparing.note("the configs of topics", of_configs);
     let of_schemas = comparing.schemas(&contact).await;
     comparing.note("schemas", of_schemas);
-    let of_access = comparing.access(&contact, scope).await;
+    let of_access = comparing.access(source, &contact, scope).await;
     comparing.note("ACLs, quotas and users", of_access);
     Ok(comparing.result)
 }
@@ -165,20 +172,52 @@ impl<'a> Comparing<'a> {
         Ok(())
     }
 
-    fn ends_and_groups(&mut self, status: &LinkStatus, scope: Scope<'_>) {
+    /// Asks the source for its ends, because those in `status` are old if the link does not work.
+    async fn ends(
+        &mut self,
+        contact: &Contact,
+        pairs: &[Pair<'_>],
+        status: &LinkStatus,
+    ) -> Result<(), Halt> {
+        let topics: Vec<_> = pairs.iter().map(|pair| pair.theirs).collect();
+        let source_ends = contact.client.offsets_of_topics(&topics, At::End).await?;
+        let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
+        let writers = contact.client.config_of_topics(WRITER_CONFIG, &names).await?;
+        let cluster = self.broker.identity.cluster.to_string();
+        let mut reported = BTreeMap::new();
         for topic in &status.topics {
-            let name = &topic.sum.topic;
-            for partition in topic.partitions.iter().filter(|partition| partition.is_mirror) {
-                let Some((end, source_end)) = partition.end.zip(partition.source_end) else {
+            for partition in &topic.partitions {
+                reported.insert((topic.sum.topic.as_str(), partition.partition), partition);
+            }
+        }
+        let mut unknown = Vec::new();
+        for name in names {
+            let writer = SourceWriter::of(writers.get(name).map(String::as_str), &cluster);
+            for (index, source_end) in &source_ends[name] {
+                let partition = format!("{name}/{index}");
+                let ours = reported.get(&(name, *index)).copied();
+                let Some((sides, is_lag)) = of_ends(ours, Offset(*source_end), writer) else {
+                    unknown.push(partition);
                     continue;
                 };
-                let sides = [offsets(source_end, end, "newer"), offsets(end, source_end, "newer")];
-                let partition = format!("{name}/{}", partition.partition);
                 if let Some(added) = self.add(Compared::Records, partition, Some(name), sides) {
-                    added.is_lag = true;
+                    added.is_lag = is_lag;
                 }
             }
         }
+        if unknown.is_empty() {
+            return Ok(());
+        }
+        Err(Halt::Other(format!("this link does not watch {}", listed(unknown.into_iter(), ""))))
+    }
+
+    /// Fails if the link has not been able to compare all groups.
+    fn groups(
+        &mut self,
+        source: &Source,
+        status: &LinkStatus,
+        scope: Scope<'_>,
+    ) -> Result<(), Halt> {
         for group in &status.groups {
             for difference in
                 group.differences.iter().filter(|difference| difference.needs_operator())
@@ -193,6 +232,10 @@ impl<'a> Comparing<'a> {
                 self.add(Compared::Offset, name, Some(topic), [here, source]);
             }
         }
+        if source.settings.is_paused {
+            return Err(Halt::Other("the link is paused".to_owned()));
+        }
+        status.problem.clone().map_or(Ok(()), |why| Err(Halt::Other(why)))
     }
 
     /// Compares the values that are in force, whether a topic sets them or inherits them.
@@ -200,10 +243,13 @@ impl<'a> Comparing<'a> {
         let at_source = source_configs(contact, pairs).await?;
         let settings = self.broker.settings();
         for Pair { ours, theirs } in pairs {
-            let sets = [ours.configs(), &at_source[&theirs.name].configs];
+            let Copied { configs, validation, .. } = &at_source[&theirs.name];
+            let mut with_validation = configs.clone();
+            with_validation.extend(validation.clone());
+            let sets = [ours.configs(), &with_validation];
             let in_force: [TopicConfig; 2] = sets.map(|set| settings.topics.with(set));
             let names: BTreeSet<&String> = sets.iter().flat_map(|set| set.keys()).collect();
-            for name in names.into_iter().filter(|name| is_copied(name)) {
+            for name in names.into_iter().filter(|name| is_copied(name) || is_about_schemas(name)) {
                 let Some(config) = entry(name) else { continue };
                 let sides = in_force.each_ref().map(|values| Some(config.default(values)));
                 self.add(
@@ -230,24 +276,37 @@ impl<'a> Comparing<'a> {
         for name in names {
             if ours.0.get(name) != theirs.0.get(name) {
                 let inventories = [&ours, &theirs].map(|summary| of_subject(summary, name));
-                self.add_all(Compared::Schema, topic_of(name), &inventories);
+                let mut local = BTreeSet::new();
+                if name.ends_with(DIVERGED) {
+                    local.extend(inventories.iter().flat_map(Inventory::keys).cloned());
+                }
+                self.add_all(Compared::Schema, topic_of(name), &inventories, &local);
             }
         }
         Ok(())
     }
 
-    async fn access(&mut self, contact: &Contact, scope: Scope<'_>) -> Result<(), Halt> {
+    async fn access(
+        &mut self,
+        source: &Source,
+        contact: &Contact,
+        scope: Scope<'_>,
+    ) -> Result<(), Halt> {
         let theirs = walrus_links::access::read(contact, Document::Access, scope.of_kafka).await?;
         self.result.not_compared.extend(theirs.left_out.into_iter().take(OF_KIND_MAX));
         let sites = [Access::of(self.metadata), theirs.access];
         let is_complete = !sites[1].is_from_kafka;
+        let copied = source.settings.access;
+        let has_own_admins = copied != access::Copied::default() && !copied.admins;
+        let super_users = &self.broker.settings().config.security.super_users;
+        let local = if has_own_admins { of_admins(&sites, super_users) } else { BTreeSet::new() };
         for (kind, is_read, inventory) in [
             (Compared::User, is_complete, of_users as fn(&Access) -> Inventory),
             (Compared::Acl, is_complete || scope.of_kafka.acls, of_rules),
             (Compared::Quota, is_complete || scope.of_kafka.quotas, of_quotas),
         ] {
             if is_read {
-                self.add_all(kind, None, &sites.each_ref().map(inventory));
+                self.add_all(kind, None, &sites.each_ref().map(inventory), &local);
             } else {
                 self.result.not_compared.push(format!("each {}", kind.name()));
             }
@@ -255,11 +314,20 @@ impl<'a> Comparing<'a> {
         Ok(())
     }
 
-    fn add_all(&mut self, kind: Compared, topic: Option<&str>, inventories: &[Inventory; 2]) {
+    /// `local` has the names that may differ on purpose.
+    fn add_all(
+        &mut self,
+        kind: Compared,
+        topic: Option<&str>,
+        inventories: &[Inventory; 2],
+        local: &BTreeSet<String>,
+    ) {
         let names: BTreeSet<&String> = inventories.iter().flat_map(Inventory::keys).collect();
         for name in names {
             let sides = inventories.each_ref().map(|inventory| inventory.get(name).cloned());
-            self.add(kind, name.clone(), topic, sides);
+            if let Some(added) = self.add(kind, name.clone(), topic, sides) {
+                added.is_local = local.contains(name);
+            }
         }
     }
 
@@ -282,7 +350,7 @@ impl<'a> Comparing<'a> {
         *listed += 1;
         let topic = topic.map(str::to_owned);
         let difference =
-            SiteDifference { kind: kind.into(), name, is_lag: false, topic, here, source };
+            SiteDifference { kind: kind.into(), name, topic, here, source, ..Default::default() };
         self.result.differences.push(difference);
         self.result.differences.last_mut()
     }
@@ -292,55 +360,4 @@ impl<'a> Comparing<'a> {
             self.result.not_compared.push(format!("{part}: {why}"));
         }
     }
-}
-
-/// The offsets from `start` to before `end` in words, if there are any.
-fn offsets(start: Offset, end: Offset, age: &str) -> Option<String> {
-    (start < end).then(|| format!("the {age} offsets {start} to {}", end.plus(-1)))
-}
-
-fn of_subject(summary: &Summary, name: &str) -> Inventory {
-    let mut inventory = Inventory::new();
-    let Some(subject) = summary.0.get(name) else { return inventory };
-    let scope = if name.is_empty() { "the registry" } else { name };
-    for (key, value) in &subject.config {
-        inventory.insert(format!("config {key} of {scope}"), value.clone());
-    }
-    for (number, version) in &subject.versions {
-        let state = if version.is_deleted { ", deleted" } else { "" };
-        inventory.insert(format!("{name}@{number}"), format!("id {}{state}", version.id));
-    }
-    inventory
-}
-
-/// A password that was set at each site by itself has another salt, even if it is the same one.
-fn of_users(access: &Access) -> Inventory {
-    let mut inventory = Inventory::new();
-    for (name, user) in &access.users {
-        let salts =
-            user.credentials.values().flat_map(|credential| credential.salt.iter().copied());
-        let mark = walrus_types::batch::crc32c(&salts.collect::<Vec<u8>>());
-        let password = if user.credentials.is_empty() {
-            "no password".to_owned()
-        } else {
-            format!("password #{mark:08x}")
-        };
-        let role = user.role.map(|role| format!(", role {role}")).unwrap_or_default();
-        inventory.insert(name.clone(), password + &role);
-    }
-    inventory
-}
-
-fn of_rules(access: &Access) -> Inventory {
-    access.rules.iter().map(|rule| (rule.to_string(), String::new())).collect()
-}
-
-fn of_quotas(access: &Access) -> Inventory {
-    let mut inventory = Inventory::new();
-    for (entity, rates) in &access.quotas {
-        for (kind, rate) in rates {
-            inventory.insert(format!("{} of {entity}", kind.name()), rate.get().to_string());
-        }
-    }
-    inventory
 }

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use walrus_admin_api::{ApiError, finding::count, in_shell, topic::listed};
 use walrus_config::topic::{TopicConfig, copied::Copied};
-use walrus_diagnosis::health::links::without_subject;
 use walrus_link::{
+    access,
     report::{Document, LinkReport},
     roles::{Retention, SourceRetention},
     schemas::{Summary, topic_of},
@@ -44,7 +44,7 @@ struct OtherSite<'a> {
 impl Planner<'_> {
     pub(super) async fn demote(&mut self, source: &Source) -> Result<LinkChange, ApiError> {
         let broker = &self.operator.broker;
-        let contact = source.contact(broker).await?;
+        let contact = self.contact(source).await?;
         let mut pairs = Vec::new();
         for ours in self.topics()? {
             let theirs = contact.topic(ours).map_err(|why| not_at_source(&ours.name, &why))?;
@@ -77,6 +77,9 @@ impl Planner<'_> {
             return Ok(of_older_level);
         }
         let role = self.next_role(source, &other);
+        if role == Some(SiteRole::Standby) && source.settings.access != access::Copied::default() {
+            self.describe_overwriting(source).await?;
+        }
         Ok(LinkChange::Demote(Demotions { topics, at, source_drops_markers, role }))
     }
 
@@ -111,17 +114,23 @@ impl Planner<'_> {
             }
         }
         if older > 0 {
-            at_stake
-                .push(format!("{} that the source does not have", count(older, "older offset")));
+            let offsets = count(older, "older offset");
+            at_stake.push(format!("{offsets} that the source does not have"));
         }
         let defaults = &self.operator.broker.settings().topics;
         let [here, mut there] = [ours.configs(), &other.configs[name].configs]
             .map(|set| retention(&defaults.with(set)));
+        let origin = other.origin_of_retention(name);
+        // A failover would end the switch without a last copy of the configs.
+        if origin == SourceRetention::TakesOurs && there.may_delete_more_than(here) {
+            let what = format!("the source has yet to copy the retention of {name}, within 30 s");
+            self.plan.waits_for.push(what);
+        }
         // The setting `keep` does not cover the cleanup policy, so the promotion copies ours.
         if other.follows_policy_of(name) {
             there = Retention { compacts: here.compacts, deletes: here.deletes, ..there };
         }
-        demotion.keeps_retention = here.stays(there, other.origin_of_retention(name));
+        demotion.keeps_retention = here.stays(there, origin);
         if demotion.keeps_retention {
             at_stake.push("its own retention and cleanup policy".to_owned());
         }
@@ -147,7 +156,11 @@ impl Planner<'_> {
                     "the records that only this site keeps",
                 ));
         }
-        self.add_effect(format!("{name} keeps {at_stake}; with --follow-source it would not"));
+        let keeps_for_good = demotion.keeps_retention || source.settings.keeps;
+        let until = if keeps_for_good { "" } else { ", until the source deletes any newer record" };
+        self.add_effect(format!(
+            "{name} keeps {at_stake}{until}; with --follow-source it would not"
+        ));
         Ok(demotion)
     }
 
@@ -165,8 +178,19 @@ impl Planner<'_> {
             let state = if back.is_paused { ", and is paused" } else { "" };
             let link = &back.name;
             self.plan.waits_for.push(format!(
-                "link {link} at the source, which has not noticed the last promotion here yet{state}"
+                "link {link} at the source has not noticed the last promotion here yet{state}"
             ));
+        }
+        let mut written_here = topics.iter().filter(is_written_here);
+        if written_here.any(|name| other.survey.mirrored_from_here.contains(name)) {
+            match other.contact.problem_of_link_back(&self.operator.broker).await {
+                Ok(None) => {}
+                Ok(Some(why)) => self.plan.waits_for.push(format!(
+                    "the source could not take over, because its link {} fails: {why}",
+                    back.name
+                )),
+                Err(why) => self.plan.waits_for.push(why.to_string()),
+            }
         }
         if let Err(why) = self.wait_for_schemas(back, other.contact).await {
             self.add_effect(format!("whether the source has all schemas is not known: {why}"));
@@ -191,9 +215,8 @@ impl Planner<'_> {
         };
         if let Some(subject) = ours.0.keys().find(is_missing) {
             self.plan.waits_for.push(format!(
-                "the source to copy the subject {subject}; if its link status shows a conflict, run \
-                 there {}",
-                without_subject(&back.name, subject)
+                "the source has yet to copy the subject {subject}; if that lasts, walrusctl link \
+                 status there says why, and what to do"
             ));
         }
         Ok(())
@@ -210,8 +233,8 @@ impl Planner<'_> {
                  walrusctl link promote there; to go back, run it here"
             ));
             self.plan.if_unfinished = Some(
-                "once the demotion has begun, no site accepts writes: to go on, run walrusctl link \
-                 promote at the other site; to go back, run it here"
+                "once the demotion has begun, no site accepts writes: to continue, run walrusctl \
+                 link promote at the other site; to go back, run it here"
                     .to_owned(),
             );
         }
@@ -258,7 +281,10 @@ impl OtherSite<'_> {
 
     /// Whether the other site takes the cleanup policy that a topic has here.
     fn follows_policy_of(&self, topic: &str) -> bool {
-        let follows = self.back.as_ref().is_some_and(|back| !back.own_retention.contains(topic));
+        let follows = self
+            .back
+            .as_ref()
+            .is_some_and(|back| !back.is_paused && !back.own_retention.contains(topic));
         follows && self.survey.mirrored_from_here.contains(topic)
     }
 }

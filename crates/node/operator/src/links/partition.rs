@@ -64,6 +64,7 @@ impl LedPartition<'_> {
             partition: id.partition.0,
             state,
             is_mirror,
+            is_damaged: !broker.replicas.damage_in(id).is_empty(),
             problem,
             end,
             source_end: progress.source_end,

@@ -5,8 +5,8 @@ use std::{collections::BTreeMap, time::Duration};
 use walrus_admin_api::{
     finding::count,
     link::{
-        LinkGroup, LinkPartition, LinkPlan, LinkState, LinkStatus, LinkTopic, SiteComparison,
-        WorksAt,
+        Compared, LinkGroup, LinkPartition, LinkPlan, LinkState, LinkStatus, LinkTopic,
+        SiteComparison, SiteDifference, WorksAt,
     },
     topic::listed,
 };
@@ -37,6 +37,10 @@ pub(super) fn promote(
     let name = &topic.sum.topic;
     for partition in mirrors(topic) {
         let index = partition.partition;
+        if partition.is_damaged {
+            plan.effects
+                .push(format!("{name}/{index} has damaged records here, which are not healed"));
+        }
         match readiness(partition, quiet_ms) {
             Readiness::Ready => {}
             Readiness::Waiting(why) => plan.waits_for.push(format!("{name}/{index}: {why}")),
@@ -58,22 +62,27 @@ pub(super) fn verification(
     sites: &SiteComparison,
 ) -> Result<String, String> {
     let name = &topic.sum.topic;
-    let mut partial = sites.differences.iter().filter(|found| found.is_missing_history());
-    let is_partial = partial.any(|found| found.topic.as_ref() == Some(name));
+    let is_of_records = |found: &&SiteDifference| {
+        found.kind == Compared::Records && found.counts() && found.topic.as_ref() == Some(name)
+    };
+    let of_records: Vec<_> = sites.differences.iter().filter(is_of_records).collect();
+    let is_partial = of_records.iter().any(|found| found.is_missing_history());
     // A comparison that is cut short or has failed may hide that the copy is partial.
     let is_whole = sites.total == sites.differences.len() as u64 && sites.at_ms.0 > 0;
+    let has_same_range = is_whole && of_records.is_empty();
     match topic.verified_at_ms.zip(topic.is_equal) {
         Some((at, true)) if is_partial => Ok(format!(
             "{name} is a partial copy; the records that it has matched its source at {}",
             Utc::from(at)
         )),
-        Some((at, true)) if !is_whole => {
-            Ok(format!("the records that {name} has matched its source at {}", Utc::from(at)))
+        Some((at, true)) if !has_same_range => {
+            Ok(format!("the records of {name} that both sites had matched at {}", Utc::from(at)))
         }
         Some((at, true)) => Ok(format!("{name} was equal to its source at {}", Utc::from(at))),
         Some((_, false)) => {
             Err(format!("walrusctl link verify has found that {name} differs from its source"))
         }
+        None if is_partial => Ok(format!("{name} is a partial copy, and was not compared")),
         None => {
             Ok(format!("{name} was not compared with its source: walrusctl link verify {link}"))
         }

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use walrus_admin_api::{
     ApiError, LastResort,
     finding::FindingCode,
-    link::{LinkStatus, SiteComparison},
+    link::{Compared, LinkStatus, SiteComparison},
     topic::listed,
 };
 use walrus_diagnosis::health::links::without_subject;
@@ -30,8 +30,14 @@ const COMPARISON_LASTS: Duration = Duration::from_secs(5);
 
 impl Planner<'_> {
     pub(super) async fn promote(&mut self, source: &Source, quiet_ms: u64) -> Result<(), ApiError> {
-        if let Err(why) = self.describe_strays(source).await {
-            self.plan.waits_for.push(format!("the list of the topics of the source: {why}"));
+        match self.describe_strays(source).await {
+            Ok(writable) => self.check_only_promotion(&writable)?,
+            Err(why) => {
+                self.plan.waits_for.push(format!("the list of the topics of the source: {why}"));
+                let advice = "this site accepts no writes yet; if the source is lost, only \
+                              walrusctl link failover changes that";
+                self.plan.if_unfinished = Some(advice.to_owned());
+            }
         }
         let mut planned = self.plan_promotion(source, quiet_ms).await;
         if let Err(why) = &mut planned
@@ -42,12 +48,27 @@ impl Planner<'_> {
         planned
     }
 
+    /// Rejects taking a demotion back after the source has been promoted, and accepts these topics.
+    fn check_only_promotion(&self, writable: &[String]) -> Result<(), ApiError> {
+        for ours in self.topics()? {
+            let was_just_demoted = ours.linked().is_some_and(|linked| linked.demotion.owns_configs);
+            if was_just_demoted && writable.iter().any(|name| *name == *ours.name) {
+                let what = format!("the source has just been promoted, and accepts {}", ours.name);
+                return Err(
+                    refusal(what).hint("to switch back, run walrusctl link demote there first")
+                );
+            }
+        }
+        Ok(())
+    }
+
     async fn plan_promotion(&mut self, source: &Source, quiet_ms: u64) -> Result<(), ApiError> {
         let topics = self.topics()?;
         if !self.request.dry_run {
             self.copy_last_changes(source, &topics).await?;
         }
-        let mut status = self.status().await?;
+        let whole_status = self.whole_status().await?;
+        let mut status = self.of_request(whole_status.clone());
         let comparison = self.recent_comparison(source, &status).await;
         for topic in &status.topics {
             self.add_effect(
@@ -56,9 +77,14 @@ impl Planner<'_> {
             plans::promote(&status, topic, &self.request.topics, quiet_ms, &mut self.plan)
                 .map_err(not_promoted)?;
         }
+        if comparison.differences.iter().any(|found| found.kind == Compared::Config) {
+            self.add_effect(
+                "the promotion first copies the configs that the link takes from the source",
+            );
+        }
         self.add_comparison(comparison);
         self.describe_schemas(&status);
-        self.describe_role(source);
+        self.describe_role(source, &whole_status);
         let begins = !self.request.dry_run && self.plan.waits_for.is_empty();
         if begins {
             groups::copy_offsets(self.operator, &source.name, &mut self.plan).await;
@@ -90,7 +116,7 @@ impl Planner<'_> {
             );
         }
         self.describe_schemas(&status);
-        self.describe_role(source);
+        self.describe_role(source, &status);
         self.describe_groups(&status);
         Ok(())
     }
@@ -124,7 +150,7 @@ impl Planner<'_> {
     }
 
     /// Says whether schemas and access move with the topics of the request.
-    fn describe_role(&mut self, source: &Source) {
+    fn describe_role(&mut self, source: &Source, status: &LinkStatus) {
         let role = self.metadata.link(&source.name).and_then(|link| link.role);
         if !source.settings.has_role() || role == Some(SiteRole::Active) {
             return;
@@ -132,7 +158,9 @@ impl Planner<'_> {
         let mut remaining = Vec::new();
         for (topic, _) in self.metadata.topics_of_link(&source.name) {
             let name = topic.name.to_string();
-            if topic.mirrored_by().is_some() && !self.request.topics.contains(&name) {
+            let is_lost =
+                status.topics.iter().any(|of| of.sum.topic == name && of.has_lost_source());
+            if topic.mirrored_by().is_some() && !self.request.topics.contains(&name) && !is_lost {
                 remaining.push(name);
             }
         }
@@ -142,21 +170,21 @@ impl Planner<'_> {
         } else {
             let remaining = listed(remaining.into_iter(), "");
             self.add_effect(format!(
-                "{shared} cannot be changed here until {remaining} are promoted too"
+                "{shared} cannot be changed here before the promotion of {remaining}"
             ));
         }
     }
 
     /// Names the topics of the source that a pattern may seem to promote, but that are no mirrors,
-    /// and those for which it still accepts records.
-    async fn describe_strays(&mut self, source: &Source) -> Result<(), Halt> {
+    /// and those for which it still accepts records. Returns the latter.
+    async fn describe_strays(&mut self, source: &Source) -> Result<Vec<String>, Halt> {
         let contact = source.contact(&self.operator.broker).await?;
         let Survey { mirrored, mut mismatched, mut writable, mirrored_from_here } =
             survey(&self.operator.broker, source, &contact).await?;
         if self.request.topics.iter().any(|name| mirrored_from_here.contains(name)) {
             self.plan.if_unfinished = Some(
-                "no site accepts writes now: to go on, repeat this command; to go back, run the \
-                 same command at the other site"
+                "no site accepts writes now: to continue, remove the cause and repeat this \
+                 command; to go back, run it at the other site"
                     .to_owned(),
             );
         }
@@ -169,7 +197,7 @@ impl Planner<'_> {
                 "the source still accepts records for {}, and after the promotion they do not come \
                  here; stop its producers for good, or with a link back run there first: walrusctl \
                  link demote TOPIC",
-                listed(writable.into_iter(), "")
+                listed(writable.iter().cloned(), "")
             ));
         }
 
@@ -180,7 +208,7 @@ impl Planner<'_> {
                 "not promoted, because the link has not created them here yet: {new}"
             ));
         }
-        Ok(())
+        Ok(writable)
     }
 
     /// Copies the configs, partitions, schemas and access that the source has got since the last
@@ -195,13 +223,8 @@ impl Planner<'_> {
         topics: &[&Topic],
     ) -> Result<(), ApiError> {
         let links = &self.operator.links;
-        for ours in topics {
-            if ours.mirrored_by() != Some(&source.name) {
-                continue;
-            }
-            if let Err(why) = self.copy_topic(source, ours).await {
-                self.plan.waits_for.push(format!("the configs of {}: {why}", ours.name));
-            }
+        if let Err(why) = self.copy_configs(source, topics).await {
+            self.plan.waits_for.push(format!("the configs of topics: {why}"));
         }
         if let Err(why) = access::copy(links, source).await {
             self.plan.waits_for.push(why.to_string());
@@ -227,13 +250,17 @@ impl Planner<'_> {
         Ok(())
     }
 
-    async fn copy_topic(&self, source: &Source, ours: &Topic) -> Result<(), Halt> {
+    async fn copy_configs(&self, source: &Source, topics: &[&Topic]) -> Result<(), Halt> {
         let contact = source.contact(&self.operator.broker).await?;
-        let theirs = contact.topic(ours)?;
-        // A site that takes its demotion back has newer configs than its standby.
-        let owns_configs = ours.linked().is_some_and(|linked| linked.demotion.owns_configs);
-        let scope = if owns_configs { Scope::NewPartitions } else { Scope::WithConfigs };
-        topics::copy_one(&self.operator.links, source, &contact, theirs, scope).await?;
+        let mut wanted = Vec::new();
+        for ours in topics.iter().filter(|ours| ours.mirrored_by() == Some(&source.name)) {
+            let named = |why| Halt::Other(format!("{}: {why}", ours.name));
+            // A site that takes its demotion back has newer configs than its standby.
+            let owns_configs = ours.linked().is_some_and(|linked| linked.demotion.owns_configs);
+            let scope = if owns_configs { Scope::NewPartitions } else { Scope::WithConfigs };
+            wanted.push((contact.topic(ours).map_err(named)?, scope));
+        }
+        topics::copy_each(&self.operator.links, source, &contact, &wanted).await?;
         Ok(())
     }
 }

@@ -1,7 +1,8 @@
 //! The requests of operators: each is checked, described in a plan, and becomes one command.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use tokio::time::timeout;
 use walrus_admin_api::{
     ApiError, Code,
     finding::count,
@@ -13,14 +14,13 @@ use walrus_host::random;
 use walrus_kafka_client::{At, Client, Limits};
 use walrus_link::settings::{self, Settings};
 use walrus_links::{
-    access, schemas,
-    source::{Halt, Source},
+    schemas,
+    source::{Contact, Halt, Source},
     survey::{Survey, survey},
 };
 use walrus_metadata::{
     Chain, Command, Feature, LinkChange, Metadata, Topic, TopicStep,
     link::{ACCESS, REGISTRY, SiteRole, Stage},
-    security::Change,
 };
 use walrus_types::{Offset, limits::CHANGES_PER_COMMAND_MAX};
 
@@ -41,7 +41,10 @@ type Values = BTreeMap<String, String>;
 const SELECTING_SETTINGS: [&str; 3] = ["source", "source-config", "topics"];
 
 /// The greatest number of differences between the sites that a plan names.
-const DIFFERENCES_MAX: usize = 20;
+pub(super) const DIFFERENCES_MAX: usize = 20;
+
+/// The wait for the source in a plan. `walrusctl` waits 15 s for the plan.
+const CONTACT_MAX: Duration = Duration::from_secs(12);
 
 /// Checks one request, and writes its plan meanwhile.
 pub(super) struct Planner<'a> {
@@ -130,13 +133,14 @@ fn needs_upgrade(what: String) -> ApiError {
 /// Whether a request whose topics are as it asks may still give the link another role.
 fn may_move_role(metadata: &Metadata, request: &LinkRequest) -> bool {
     let Some(link) = metadata.link(&request.link) else { return false };
-    let Some(role) = link.role.filter(|_| Settings::of(&link.settings).has_role()) else {
+    if !Settings::of(&link.settings).has_role() || !metadata.features().allows(Feature::SecondSite)
+    {
         return false;
-    };
-    match request.action {
-        LinkAction::Demote => role == SiteRole::Active,
-        _ => role != SiteRole::Active && !metadata.has_mirrors(&request.link),
     }
+    if request.action == LinkAction::Demote {
+        return link.role.is_none_or(|role| role == SiteRole::Active);
+    }
+    link.role.is_some_and(|role| role != SiteRole::Active) && !metadata.has_mirrors(&request.link)
 }
 
 /// Whether a topic has completed the promotion or the demotion that `request` asks for.
@@ -224,6 +228,7 @@ impl<'a> Planner<'a> {
             (Arc::new(Source::new(&self.request.link, settings)), LinkStatus::default())
         };
         let broker = &self.operator.broker;
+        self.contact(&source).await?;
         self.plan.comparison =
             Some(comparison::of(broker, &source, &status, Scope::of(None)).await?);
         Ok(self.plan)
@@ -242,7 +247,7 @@ impl<'a> Planner<'a> {
     /// Puts a comparison into the plan of a switch. That has its own words for lag and for groups.
     pub(super) fn add_comparison(&mut self, comparison: SiteComparison) {
         let mut shown = comparison.clone();
-        shown.retain(|found| !found.is_lag && found.kind != Compared::Offset);
+        shown.retain(|found| found.counts() && found.kind != Compared::Offset);
         self.plan.effects.extend(shown.sentences(DIFFERENCES_MAX));
         self.plan.comparison = Some(comparison);
     }
@@ -252,6 +257,17 @@ impl<'a> Planner<'a> {
         let topics = &self.request.topics;
         groups::describe_differences(status, topics, &mut self.plan);
         groups::describe_dead_letters(self.metadata, status, topics, &mut self.plan);
+    }
+
+    /// Contacts the source, and gives up before the caller does. Otherwise the caller would blame
+    /// this cluster for a source that is frozen.
+    pub(super) async fn contact(&self, source: &Source) -> Result<Arc<Contact>, ApiError> {
+        let contacted = timeout(CONTACT_MAX, source.contact(&self.operator.broker)).await;
+        let silent = |_elapsed| {
+            refusal(format!("the source of link {} does not respond", source.name))
+                .hint("walrusctl link status")
+        };
+        Ok(contacted.map_err(silent)??)
     }
 
     pub(super) fn add_effect(&mut self, sentence: impl Into<String>) {
@@ -280,12 +296,16 @@ impl<'a> Planner<'a> {
 
     /// The status of the link, with only the topics that the request names.
     pub(super) async fn status(&self) -> Result<LinkStatus, ApiError> {
-        let mut status = self.whole_status().await?;
-        status.topics.retain(|topic| self.request.topics.contains(&topic.sum.topic));
-        Ok(status)
+        Ok(self.of_request(self.whole_status().await?))
     }
 
-    async fn whole_status(&self) -> Result<LinkStatus, ApiError> {
+    /// Leaves out the topics that the request does not name.
+    pub(super) fn of_request(&self, mut status: LinkStatus) -> LinkStatus {
+        status.topics.retain(|topic| self.request.topics.contains(&topic.sum.topic));
+        status
+    }
+
+    pub(super) async fn whole_status(&self) -> Result<LinkStatus, ApiError> {
         let links = status::list(self.operator).await?.items;
         let found = links.into_iter().find(|status| status.link == self.request.link);
         found.ok_or_else(|| refusal("the link was deleted meanwhile"))
@@ -368,29 +388,6 @@ impl<'a> Planner<'a> {
         for finding in found.unwrap_or_default() {
             let next = finding.next.unwrap_or_default();
             self.add_effect(format!("{}; next: {next}", finding.message));
-        }
-        Ok(())
-    }
-
-    /// Says in the plan what the setting `access` would change now. Fails if it cannot be read.
-    async fn describe_access(&mut self, source: &Source) -> Result<(), ApiError> {
-        let following = access::plan(&self.operator.broker, source).await?;
-        let changes = following.security.iter().flatten();
-        let is_removal = |change: &&Change| {
-            matches!(change, Change::RemoveRule(_) | Change::DeleteCredential { .. })
-        };
-        self.add_effect(format!(
-            "while this cluster is the standby, the link overwrites its {} every 5 s; now that \
-             would be {}, of which {} remove an ACL or a password",
-            source.settings.access,
-            count(changes.clone().count() + following.quotas.len(), "change"),
-            changes.filter(is_removal).count()
-        ));
-        for what in following.left_out.iter().take(DIFFERENCES_MAX) {
-            self.add_effect(format!("it leaves out {what}"));
-        }
-        if following.left_out.len() > DIFFERENCES_MAX {
-            self.add_effect(format!("and more: walrusctl link compare {}", source.name));
         }
         Ok(())
     }

@@ -4,12 +4,10 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep};
-use walrus_admin_api::link::LinkStatus;
+use walrus_admin_api::ApiError;
 use walrus_diagnosis::health::standby;
-use walrus_links::{
-    source::{Halt, Source},
-    state::Review,
-};
+use walrus_links::source::Source;
+use walrus_metadata::Metadata;
 
 use super::{
     comparison::{self, Scope},
@@ -24,61 +22,81 @@ const COMPARE_EVERY: Duration = Duration::from_secs(30);
 const SPACING: u32 = 10;
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// What the next review of a link needs.
+/// What the next comparison of a link needs.
 #[derive(Default)]
-struct Reviewer {
-    review: Review,
+struct Comparer {
     /// When the last comparison was made, and the [`outline`] of the link at that time.
     compared: Option<(Instant, String)>,
     samples: Samples,
 }
 
-/// Runs until the node stops.
+/// Runs until the node stops. A comparison may wait long for its source, and what health says about
+/// a failover matters most at that time, so there are two loops.
 pub(crate) async fn run(operator: Arc<Operator>) {
-    let mut reviewers = BTreeMap::new();
-    loop {
-        let began = Instant::now();
-        let reviewing = async {
-            Box::pin(review_all(&operator, &mut reviewers)).await;
-            let reviews = reviewers.iter().map(|(name, of)| (name.clone(), of.review.clone()));
-            *operator.links.reviews.lock() = reviews.collect();
-            sleep((began.elapsed() * SPACING).clamp(REVIEW_EVERY, PAUSE_MAX)).await;
-        };
-        tokio::select! {
-            () = reviewing => {}
-            () = operator.broker.draining() => return,
+    let judging = async {
+        loop {
+            let began = Instant::now();
+            Box::pin(judge_failovers(&operator)).await;
+            pause_after(began).await;
         }
+    };
+    let comparing = async {
+        let mut comparers = BTreeMap::new();
+        loop {
+            let began = Instant::now();
+            Box::pin(compare_all(&operator, &mut comparers)).await;
+            pause_after(began).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = operator.broker.draining() => {}
+        () = judging => {}
+        () = comparing => {}
     }
 }
 
-async fn review_all(operator: &Operator, reviewers: &mut BTreeMap<String, Reviewer>) {
+async fn pause_after(began: Instant) {
+    sleep((began.elapsed() * SPACING).clamp(REVIEW_EVERY, PAUSE_MAX)).await;
+}
+
+async fn judge_failovers(operator: &Operator) {
     let metadata = operator.broker.metadata();
     let is_controller = operator.broker.controller.is_controller();
-    reviewers.retain(|name, _| is_controller && metadata.link(name).is_some());
+    operator.links.reviews.lock().retain(|name, _| is_controller && metadata.link(name).is_some());
     if !is_controller || metadata.links().by_name.is_empty() {
         return;
     }
-    let mut statuses = status::list(operator).await.map(|list| list.items).unwrap_or_default();
+    let statuses = status::list(operator).await.map(|list| list.items).unwrap_or_default();
+    let mut reviews = operator.links.reviews.lock();
     // Without a status nothing is known about a failover, and the old answer must not stay.
-    for reviewer in reviewers.values_mut() {
-        reviewer.review.of_standby = None;
+    for review in reviews.values_mut() {
+        review.of_standby = None;
     }
-    for status in &mut statuses {
-        let Some(source) = operator.links.source(&metadata, &status.link) else { continue };
-        let reviewer = reviewers.entry(status.link.clone()).or_default();
-        if reviewer.is_due(status) && !source.settings.is_paused {
-            // The rounds of the link report a source that fails. The last comparison stays.
-            drop(reviewer.compare(operator, &source, status).await);
-        }
-        status.comparison.clone_from(&reviewer.review.comparison);
-        reviewer.review.of_standby = standby::finding(status);
+    for status in &statuses {
+        reviews.entry(status.link.clone()).or_default().of_standby = standby::finding(status);
     }
 }
 
-impl Reviewer {
-    fn is_due(&self, status: &LinkStatus) -> bool {
+async fn compare_all(operator: &Operator, comparers: &mut BTreeMap<String, Comparer>) {
+    let metadata = operator.broker.metadata();
+    let is_controller = operator.broker.controller.is_controller();
+    comparers.retain(|name, _| is_controller && metadata.link(name).is_some());
+    for name in metadata.links().by_name.keys().filter(|_| is_controller) {
+        let Some(source) = operator.links.source(&metadata, name) else { continue };
+        let comparer = comparers.entry(name.clone()).or_default();
+        let outline = outline(&metadata, name);
+        if comparer.is_due(&outline) && !source.settings.is_paused {
+            // The rounds of the link report a source that fails. The last comparison stays.
+            drop(comparer.compare(operator, &source, outline).await);
+        }
+    }
+}
+
+impl Comparer {
+    fn is_due(&self, outline: &str) -> bool {
         self.compared.as_ref().is_none_or(|(at, outline_then)| {
-            at.elapsed() >= COMPARE_EVERY || *outline_then != outline(status)
+            at.elapsed() >= COMPARE_EVERY || outline_then != outline
         })
     }
 
@@ -86,26 +104,34 @@ impl Reviewer {
         &mut self,
         operator: &Operator,
         source: &Source,
-        status: &LinkStatus,
-    ) -> Result<(), Halt> {
+        outline: String,
+    ) -> Result<(), ApiError> {
         let broker = &operator.broker;
-        let scope = Scope { topics: None, of_kafka: source.settings.access };
-        self.review.comparison = Some(comparison::of(broker, source, status, scope).await?);
-        self.compared = Some((Instant::now(), outline(status)));
-
         let contact = source.contact(broker).await?;
+        let statuses = status::list(operator).await?.items;
+        let Some(status) = statuses.iter().find(|status| status.link == source.name) else {
+            return Ok(());
+        };
+        let scope = Scope { topics: None, of_kafka: source.settings.access };
+        let comparison = comparison::of(broker, source, status, scope).await?;
+        let reviews = &operator.links.reviews;
+        reviews.lock().entry(source.name.clone()).or_default().comparison = Some(comparison);
+        self.compared = Some((Instant::now(), outline));
+
         let mirrors = status.topics.iter().filter(|topic| topic.has_mirror());
         let topics: Vec<_> =
             mirrors.filter_map(|topic| contact.topics.get(&topic.sum.topic)).collect();
-        self.review.of_schemas =
+        let findings =
             uncopied_schemas::findings(broker, source, &contact, &topics, &mut self.samples)
                 .await?;
+        reviews.lock().entry(source.name.clone()).or_default().of_schemas = findings;
         Ok(())
     }
 }
 
 /// What makes a comparison out of date as soon as it changes.
-fn outline(status: &LinkStatus) -> String {
-    let mirrors = status.topics.iter().filter(|topic| topic.has_mirror()).count();
-    format!("{mirrors} of {}, {:?}, {:?}", status.topics.len(), status.role, status.settings)
+fn outline(metadata: &Metadata, link: &str) -> String {
+    let topics = metadata.topics_of_link(link);
+    let mirrors = topics.iter().filter(|(topic, _)| topic.has_mirror()).count();
+    format!("{mirrors} of {}, {:?}", topics.len(), metadata.link(link))
 }

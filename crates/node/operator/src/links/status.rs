@@ -16,10 +16,10 @@ use walrus_diagnosis::health::{
     link_groups,
     links::{self, FAILING_MS_MAX},
 };
-use walrus_link::{settings::Settings, topics::should_source_follow};
+use walrus_link::{roles::RoleTrouble, settings::Settings, topics::should_source_follow};
 use walrus_links::state::Round;
 use walrus_metadata::{
-    Metadata, Topic,
+    Feature, Metadata, Topic,
     link::{Link, LinkedTopic, SiteRole, Stage},
 };
 use walrus_types::TopicPartition;
@@ -46,6 +46,8 @@ pub(crate) struct Part {
     /// Only the controller has one.
     #[serde(default)]
     comparison: Option<SiteComparison>,
+    #[serde(default)]
+    problem: Option<String>,
 }
 
 /// This node's part of each link.
@@ -88,18 +90,29 @@ fn part_here(operator: &Operator, metadata: &Metadata, link: &str, settings: &Se
     findings.extend(links::access_left_out(link, &round.access_left_out));
     let conflicts = round.conflicts.iter().take(LISTED_MAX);
     findings.extend(conflicts.map(|(subject, why)| links::schema_conflict(link, subject, why)));
-    findings.extend(round.shared_role.map(|role| links::same_role(link, role == SiteRole::Active)));
+    findings.extend(round.role_trouble.map(|trouble| match trouble {
+        RoleTrouble::BothActive => links::same_role(link, true),
+        RoleTrouble::NoneActive => links::same_role(link, false),
+        RoleTrouble::NeedsConsent => {
+            let mirror = linked_topics.iter().find(|(topic, _)| topic.mirrored_by().is_some());
+            links::role_needs_consent(link, mirror.map_or(link, |(topic, _)| &topic.name))
+        }
+    }));
     let review = operator.links.reviews.lock().get(link).cloned().unwrap_or_default();
     // The review may be older than a promotion or a new registry.
-    if metadata.has_mirrors(link) {
-        findings.extend(review.of_schemas.into_iter().filter(|_| settings.registry.is_none()));
-        findings.extend(review.of_standby);
-    }
+    let has_mirrors = metadata.has_mirrors(link);
+    let is_current = |finding: &Finding| match settings.registry {
+        Some(_) => finding.code == FindingCode::LinkSchemaConflict,
+        None => has_mirrors,
+    };
+    findings.extend(review.of_schemas.into_iter().filter(is_current));
+    findings.extend(review.of_standby.filter(|_| has_mirrors));
     let groups = round.groups.statuses();
     findings.extend(groups.iter().filter_map(|group| link_groups::of_group(link, group)));
     findings.sort_by_key(|finding| Reverse(finding.severity));
     findings.truncate(LISTED_MAX);
-    Part { link: link.to_owned(), topics, groups, findings, comparison: review.comparison }
+    let problem = round.problem.why().map(ToString::to_string);
+    Part { link: link.to_owned(), topics, groups, findings, comparison: review.comparison, problem }
 }
 
 /// The partitions of a topic for which this node has a task.
@@ -203,11 +216,13 @@ fn joined_link(metadata: &Metadata, name: &str, link: &Link, parts: &[&Part]) ->
         }
     }
     let topics = metadata.topics_of_link(name).into_iter();
-    let role = link.role.filter(|_| Settings::of(&link.settings).has_role());
+    let has_role =
+        Settings::of(&link.settings).has_role() && metadata.features().allows(Feature::SecondSite);
     let comparisons = parts.iter().filter_map(|part| part.comparison.as_ref());
     LinkStatus {
-        role: role.map(|role| role.word().to_owned()),
+        role: has_role.then(|| link.role.map_or("undecided", SiteRole::word).to_owned()),
         comparison: comparisons.max_by_key(|comparison| comparison.at_ms).cloned(),
+        problem: parts.iter().find_map(|part| part.problem.clone()),
         link: name.to_owned(),
         settings: link.settings.clone(),
         cluster: link.cluster.clone(),

@@ -1,8 +1,12 @@
-//! Notices that a link copies records with schema ids, but not their registry.
+//! Notices that a link copies records with schema ids, but not their registry, or that ids collide.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use walrus_admin_api::{finding::Finding, topic::listed};
+use walrus_admin_api::{
+    finding::{Finding, FindingCode},
+    health::Severity,
+    topic::listed,
+};
 use walrus_broker::Broker;
 use walrus_diagnosis::health::links;
 use walrus_kafka_client::Topic;
@@ -14,6 +18,10 @@ use walrus_links::{
     schema_ids,
     source::{Contact, Halt, Source},
 };
+use walrus_metadata::link::REGISTRY;
+
+use super::status;
+use crate::Operator;
 
 /// Whether the records of each topic that has been read carry schema ids.
 pub(super) type Samples = BTreeMap<String, bool>;
@@ -26,7 +34,15 @@ pub(super) async fn findings(
     topics: &[&Topic],
     samples: &mut Samples,
 ) -> Result<Vec<Finding>, Halt> {
-    if source.settings.registry.is_some() || topics.is_empty() {
+    if source.settings.registry.is_some() {
+        // The rounds warn of each subject that a collision holds up. This note outlasts their way out.
+        let (ours, theirs) = summaries(broker, contact).await;
+        let collisions = collisions(source, &ours, &theirs);
+        return Ok(Vec::from_iter(
+            collisions.map(|found| Finding { severity: Severity::Note, ..found }),
+        ));
+    }
+    if topics.is_empty() {
         return Ok(Vec::new());
     }
     let names: BTreeSet<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
@@ -35,10 +51,7 @@ pub(super) async fn findings(
         topics.iter().copied().filter(|topic| !samples.contains_key(&topic.name)).collect();
     samples.extend(schema_ids::sample(contact, &unread).await?);
 
-    // Without the permission for the summary, the records alone decide.
-    let theirs: Summary =
-        contact.document(Document::Schemas).await.ok().flatten().unwrap_or_default();
-    let ours = Summary::of(broker.metadata().schemas());
+    let (ours, theirs) = summaries(broker, contact).await;
     let mut with_ids: BTreeSet<&str> =
         samples.iter().filter(|(_, has_ids)| **has_ids).map(|(name, _)| name.as_str()).collect();
     let mut lacking = BTreeSet::new();
@@ -57,9 +70,34 @@ pub(super) async fn findings(
         return Ok(Vec::new());
     }
     let mut findings = vec![links::without_schemas(&source.name, &affected, is_builtin)];
-    let collisions = listed(ours.collisions(&theirs).into_iter(), "");
-    if !collisions.is_empty() {
-        findings.push(links::colliding_ids(&source.name, &collisions));
-    }
+    findings.extend(collisions(source, &ours, &theirs));
     Ok(findings)
+}
+
+/// Whether a link may have copied records of this topic whose ids mean other schemas here.
+pub(crate) async fn may_be_in(operator: &Operator, topic: &str) -> bool {
+    let metadata = operator.broker.metadata();
+    let Some(linked) = metadata.topic_named(topic).and_then(|topic| topic.linked()) else {
+        return false;
+    };
+    let Some(link) = metadata.link(&linked.link) else { return false };
+    if !link.settings.contains_key(REGISTRY) {
+        return true;
+    }
+    // Only the controller knows of conflicts.
+    let Ok(links) = status::list(operator).await else { return true };
+    let of_link = links.items.iter().filter(|status| status.link == linked.link);
+    let mut findings = of_link.flat_map(|status| &status.findings);
+    findings.any(|finding| finding.code == FindingCode::LinkSchemaConflict)
+}
+
+/// Our registry and that of the source, which is empty if the link may not see it.
+async fn summaries(broker: &Broker, contact: &Contact) -> (Summary, Summary) {
+    let theirs = contact.document(Document::Schemas).await.ok().flatten().unwrap_or_default();
+    (Summary::of(broker.metadata().schemas()), theirs)
+}
+
+fn collisions(source: &Source, ours: &Summary, theirs: &Summary) -> Option<Finding> {
+    let ids = listed(ours.collisions(theirs).into_iter(), "");
+    (!ids.is_empty()).then(|| links::colliding_ids(&source.name, &ids))
 }

@@ -95,7 +95,7 @@ impl Planner for Request {
 /// Rejects a promotion that has to wait. `walrusctl` tries again after this code.
 fn check_ready(plan: &LinkPlan) -> Result<(), ApiError> {
     let Some(first) = plan.waits_for.first() else { return Ok(()) };
-    let error = ApiError::new(Code::Lags, format!("the promotion has to wait for {first}"));
+    let error = ApiError::new(Code::Lags, format!("the promotion has to wait: {first}"));
     Err(error.hint("try again later; walrusctl link promote waits by itself"))
 }
 
