@@ -17,6 +17,7 @@ const READING: &str = "\
     node may-stop, segment chain, segment pins, group list, group get, bucket status, bucket check, \
     bucket verify, txn list, txn describe, user list, acl list, acl test, token list, \
     tls revoked, client list, schema list, schema get, schema diff, schema check, link assess, \
+    link compare, \
     link status, link verify, disk list, gc status, event list, event watch, raft status, \
     op list, op get, op wait, playbook list, topic keys, quota get, health, status, node get, \
     user get, acl get, token get, client get, client rejections, disk get, \

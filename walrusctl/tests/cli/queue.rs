@@ -60,6 +60,14 @@ fn console_shows(node: &Node, part: &str) -> Result<()> {
 }
 
 #[test]
+fn a_reset_before_the_first_worker_makes_a_share_group() -> Result<()> {
+    let world = World::new()?;
+    prepare(&world.node, "")?;
+    done(&world.node, "group reset g --topic t --to 2 --yes")?;
+    Member::join(&world.node)?.takes(2, 1).map(drop)
+}
+
+#[test]
 fn the_start_is_stored_at_the_first_fetch_and_a_reset_reaches_the_leader() -> Result<()> {
     let world = World::new()?;
     let node = &world.node;

@@ -14,7 +14,7 @@ const PROTOBUF: &str = "\u{feff}syntax = 'proto3';\r\nmessage Order { int32 amou
 const JSON: &str = r#"{"type":"object","properties":{"amount":{"type":"integer"}}}"#;
 const LINES: &str = "{\"amount\":5}\n{\"amount\":500}\n";
 
-fn register(node: &Node, subject: &str, schema: &str) -> Result<Value> {
+pub(crate) fn register(node: &Node, subject: &str, schema: &str) -> Result<Value> {
     Ok(say(node, &format!("schema register {subject} --file /dev/stdin -o json"), schema)?
         .json()?["id"]
         .take())
@@ -31,12 +31,18 @@ fn with_records(node: &Node, topic: &str, schema: &str) -> Result<()> {
     say(node, &format!("produce {topic} --schema {topic}-value"), LINES)?.text().map(drop)
 }
 
+/// A node with these further settings, and the URL of its registry.
+pub(crate) fn with_registry(yaml: &str) -> Result<(World, String)> {
+    let at = Addresses::free(1)?[0].admin;
+    let port = format!("registry: {{host: '{}', port: {}}}\n", at.ip(), at.port());
+    Ok((World::with(&(port + yaml))?, format!("http://{at}")))
+}
+
 /// A node with Avro records in `t`, and the URL of its registry.
 fn source() -> Result<(World, String)> {
-    let at = Addresses::free(1)?[0].admin;
-    let world = World::with(&format!("registry: {{host: '{}', port: {}}}\n", at.ip(), at.port()))?;
+    let (world, url) = with_registry("")?;
     register(&world.node, "t-key", "\"string\"")?;
-    with_records(&world.node, "t", AVRO).map(|()| (world, format!("http://{at}")))
+    with_records(&world.node, "t", AVRO).map(|()| (world, url))
 }
 
 #[test]
@@ -186,12 +192,11 @@ fn a_link_serves_each_id_of_its_source_at_once_and_gives_out_none_until_the_prom
     assert_eq!(register(b, "t-value", AVRO)?, 2);
     refused(say(b, "schema register p -f /dev/stdin", PROTOBUF)?, 6, "link l copies the schemas")?;
     done(b, "link promote t --yes --idle 100ms --timeout 60s")?;
-    assert_eq!(register(b, "p", PROTOBUF)?, 100_004);
-    Ok(())
+    check_own_id(b)
 }
 
 #[test]
-fn ids_also_jump_when_the_last_mirror_is_deleted() -> Result<()> {
+fn schemas_can_also_be_registered_when_the_last_mirror_is_deleted() -> Result<()> {
     let (source, url) = source()?;
     let site = World::new()?;
     let a = &source.node;
@@ -202,8 +207,26 @@ fn ids_also_jump_when_the_last_mirror_is_deleted() -> Result<()> {
     done(b, "link promote t --yes --idle 100ms --timeout 60s")?;
     done(a, "topic delete t2 --yes")?;
     done(b, "topic delete t2 --yes")?;
-    assert_eq!(register(b, "p", PROTOBUF)?, 100_003);
+    check_own_id(b)
+}
+
+/// A new schema gets an id that a source which counts from 1 cannot have given out.
+fn check_own_id(node: &Node) -> Result<()> {
+    let id = register(node, "p", PROTOBUF)?;
+    ensure!(id.as_i64() >= Some(1 << 24), "the id is {id}");
     Ok(())
+}
+
+#[test]
+fn a_binary_key_that_only_looks_like_a_record_of_another_subject_gets_a_doubt() -> Result<()> {
+    let world = World::new()?;
+    let node = &world.node;
+    register(node, "other-key", "\"long\"")?;
+    done(node, "topic create t --partitions 1")?;
+    // The number 25,224,514 as `LongSerializer` writes it.
+    let record = json!({"key_base64": "AAAAAAGA5UI=", "value": "v"});
+    say(node, "produce t --format json", &format!("{record}\n"))?.text()?;
+    expect(node, "consume t --format json", 0, "t-key does not have")
 }
 
 #[test]

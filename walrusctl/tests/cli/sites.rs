@@ -1,7 +1,9 @@
 //! Two sites that follow each other, with the commands of `docs/second-site.md`.
 
 mod group;
+mod history;
 mod random;
+mod shared;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;

@@ -81,6 +81,20 @@ fn metadata_is_inherited_and_separates_compatibility_groups() {
 }
 
 #[test]
+fn a_subject_keeps_its_config_until_it_is_deleted_permanently() {
+    play(
+        "
+        POST /subjects/a/versions int => 'id':1
+        PUT /config/a {'compatibility':'FULL'} => FULL
+        DELETE /subjects/a => [1]
+        GET /config/a => FULL
+        DELETE /subjects/a?permanent=true => [1]
+        GET /config/a => 40408
+        ",
+    );
+}
+
+#[test]
 fn a_deleted_id_resolves_until_it_is_gone_and_never_gets_another_schema() {
     play(
         "

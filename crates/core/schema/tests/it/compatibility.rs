@@ -140,7 +140,11 @@ fn a_json_schema_must_accept_all_that_the_writer_allows() {
         ("'not':{'$ref':'#/x'},'x':false", "'not':{'$ref':'#/x'},'x':true", "\"not\" is new or differs"),
     ]);
     let reader = parse(Json, "{'properties':{'a':{'type':'null'}}}");
-    for (writer, expected) in [("{}", true), ("{'allOf':[{},{'properties':{'a':{'type':'string'}}}]}", false)] {
+    for (writer, expected) in [
+        ("{}", true),
+        ("{'allOf':[{},{'properties':{'a':{'type':'null'}}}]}", true),
+        ("{'allOf':[{},{'properties':{'a':{'type':'string'}}}]}", false),
+    ] {
         assert_eq!(reader.reads(&parse(Json, writer), Policy::Lenient).is_ok(), expected, "{writer}");
     }
 }
