@@ -177,6 +177,7 @@ def collided(folder: pathlib.Path) -> None:
         check_meanings()
         switch_without_subject(notes)
         check_meanings()
+        eventually("whether health at b still names the id", is_named, True)
 
 
 def add_registries(a: Site, b: Site) -> None:
@@ -189,12 +190,14 @@ def add_registries(a: Site, b: Site) -> None:
 
 
 def switch_without_subject(notes: Notes) -> None:
-    """The demotion changes nothing and names the way out, which then works."""
+    """The demotion changes nothing, and health names the way out, which then works."""
     a, b = notes.sites
     rejected = a.attempt("link demote '*' --yes --timeout 10s")
-    assert rejected.returncode != 0 and f"--subjects '*,!{SUBJECT}'" in rejected.stderr, rejected
+    assert rejected.returncode != 0 and f"subject {SUBJECT}" in rejected.stderr, rejected
     notes.write(a)
+    way_out = f"--subjects '*,!{SUBJECT}'"
+    assert any(way_out in finding.get("next", "") for finding in b.findings()), b.findings()
     for site in a, b:
-        site.ctl(f"link alter {site.link} --subjects '*,!{SUBJECT}' --yes")
+        site.ctl(f"link alter {site.link} {way_out} --yes")
     switch(a, b)
     switch(b, a)
