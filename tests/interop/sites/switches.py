@@ -96,6 +96,8 @@ def disaster(shop: Application, a: SecuredSite, b: SecuredSite) -> None:
     with shop.running(a, BEFORE_CUT):
         sell(shop, BEFORE_CUT)
         catch_up(shop, shop.sold())
+        # Records are copied at once and schemas every 5 s. A record whose schema B lacks would stop the application.
+        eventually("the schemas at b", lambda: b.ctl("schema list"), a.ctl("schema list"))
         # Stopped processes copy nothing, as if the line between the sites had failed first.
         for node in b.running:
             node.signal(signal.SIGSTOP)
@@ -112,7 +114,8 @@ def disaster(shop: Application, a: SecuredSite, b: SecuredSite) -> None:
     eventually("whether health expects a failover to work", would_work, [True])
     follow(b, "link failover '*' --dry-run")
     follow(b, "link failover '*' --yes")
-    follow(b, "link release from-a --yes")
+    # Without names, the command rejects groups that B has seen at work at A in its last round.
+    follow(b, "link release from-a shop-billing shop-workers --yes")
     print("  failed over to b", flush=True)
 
 
