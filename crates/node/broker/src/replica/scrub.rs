@@ -221,6 +221,10 @@ impl Replicas {
             let why = copied.err().map_or(OTHER_DIGEST.into(), |why| why.to_string());
             refusals.push(format!("{source}: {why}"));
         }
+        if digest.is_none() && self.do_other_replicas_agree(id, sealed).await {
+            self.copy_again(id).await?;
+            return Ok(Scrubbed::Truncated { end: id.base });
+        }
         self.note_unhealed(id, left);
         Ok(Scrubbed::Damaged { offsets, why: why_unhealed(&refusals) })
     }
@@ -262,12 +266,32 @@ impl Replicas {
         }
     }
 
-    /// Whether one of the `sources` has the segment with the digest of the metadata. A segment with
-    /// gaps does not count, because `rewrite.rs` replaces its file.
+    /// Whether two other replicas have the whole segment with the same bytes. That proves them
+    /// right for a segment that has no digest.
+    async fn do_other_replicas_agree(&self, id: SegmentId, sealed: &Sealed) -> bool {
+        let others = self.other_replicas(sealed);
+        if others.len() < 2 || self.has_gaps(id) {
+            return false;
+        }
+        let mut digests = Vec::new();
+        for source in others {
+            let Ok(digest) = self.digest_of(id, sealed.end, source).await else { continue };
+            if digests.contains(&digest) {
+                return true;
+            }
+            digests.push(digest);
+        }
+        false
+    }
+
+    /// Such a segment is never copied again here, because `rewrite.rs` replaces its file.
+    fn has_gaps(&self, id: SegmentId) -> bool {
+        self.chain(id.partition).is_some_and(|chain| !chain.gaps_of(id.into()).is_empty())
+    }
+
+    /// Whether one of the `sources` has the segment with the digest of the metadata.
     async fn is_whole_elsewhere(&self, id: SegmentId, sealed: &Sealed, sources: &[Source]) -> bool {
-        let chain = self.chain(id.partition);
-        let has_gaps = chain.is_some_and(|chain| !chain.gaps_of(id.into()).is_empty());
-        let Some(digest) = sealed.digest.filter(|_| !has_gaps) else { return false };
+        let Some(digest) = sealed.digest.filter(|_| !self.has_gaps(id)) else { return false };
         for source in sources {
             if self.has_digest(id, sealed.end, *source, digest).await.is_ok() {
                 return true;
@@ -276,8 +300,8 @@ impl Replicas {
         false
     }
 
-    /// Replaces a file that has been sealed with the batches of another partition. It has the wrong
-    /// length, so the right batches cannot be written in their place.
+    /// Replaces a file that has been sealed with the batches of another partition. They have other
+    /// sizes, so the right batches cannot be written in their place.
     async fn copy_again(self: &Arc<Self>, id: SegmentId) -> Result<(), PeerError> {
         let alone = self.replacing.lock().await;
         self.quarantine_damaged(id, DAMAGED).await?;
@@ -378,6 +402,16 @@ impl Replicas {
         source: Source,
         digest: Digest,
     ) -> Result<(), PeerError> {
+        let is_same = self.digest_of(id, end, source).await? == digest;
+        is_same.then_some(()).ok_or_else(|| PeerError::failed(OTHER_DIGEST))
+    }
+
+    async fn digest_of(
+        &self,
+        id: SegmentId,
+        end: Offset,
+        source: Source,
+    ) -> Result<Digest, PeerError> {
         let mut hasher = Hasher::default();
         let mut from = id.base;
         while from < end {
@@ -386,8 +420,7 @@ impl Replicas {
             let last = batch::batches(&batches).flatten().last().map(|(header, _)| header.end());
             from = last.filter(|last| *last > from).ok_or_else(|| lacks(from))?;
         }
-        let is_same = Digest::from(hasher.finish()) == digest;
-        is_same.then_some(()).ok_or_else(|| PeerError::failed(OTHER_DIGEST))
+        Ok(Digest::from(hasher.finish()))
     }
 
     /// Overwrites a damaged part with the batches of `source`.
