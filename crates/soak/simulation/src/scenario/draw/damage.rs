@@ -2,7 +2,10 @@
 
 use walrus_types::chance::Chance;
 
-use super::{dice::Dice, pick, stories::Story};
+use super::{
+    dice::{Dice, pick},
+    stories::Story,
+};
 use crate::scenario::{
     Action, Event, Scenario,
     damage::{DamagePlan, FileDamage, FileHarm, Files, Meanwhile, Removal, Strike},

@@ -12,6 +12,10 @@ pub(super) struct Dice<'a> {
     pub(super) scenario: &'a Scenario,
 }
 
+pub(super) fn pick<T: Copy>(random: &mut Chance, choices: &[T]) -> T {
+    choices[random.index(choices.len())]
+}
+
 impl<'a> Dice<'a> {
     /// Draws `count` events from at most `kinds_max` of the kinds, so that a kind meets itself.
     pub(super) fn swarm<T>(
@@ -33,7 +37,7 @@ impl<'a> Dice<'a> {
     }
 
     pub(super) fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
-        super::pick(self.random, choices)
+        pick(self.random, choices)
     }
 
     /// A duration from 50 ms to 15 s. Most end near a moment at which nodes decide something.

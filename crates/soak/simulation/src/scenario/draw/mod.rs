@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 
 use walrus_types::chance::Chance;
 
+use self::dice::pick;
 use super::{
     Action, ClusterPlan, Event, Scenario, Topic,
     faults::Fault,
@@ -105,10 +106,6 @@ impl Scenario {
             events: vec![event],
         }
     }
-}
-
-fn pick<T: Copy>(random: &mut Chance, choices: &[T]) -> T {
-    choices[random.index(choices.len())]
 }
 
 fn draw_cluster(random: &mut Chance) -> ClusterPlan {

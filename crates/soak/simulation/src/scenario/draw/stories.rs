@@ -4,7 +4,7 @@
 
 use walrus_types::chance::Chance;
 
-use super::{damage::SEEDS, pick};
+use super::{damage::SEEDS, dice::pick};
 use crate::scenario::{
     damage::{Absence, Absent, DamagePlan, FileDamage, FileHarm, Files, Meanwhile, Strike},
     scenes::{Keeping, Script},

@@ -2,7 +2,7 @@
 
 use walrus_types::chance::Chance;
 
-use super::pick;
+use super::dice::pick;
 use crate::scenario::{
     Scenario, Topic,
     workloads::{
