@@ -103,6 +103,8 @@ impl Scene {
         let witness = (1..=3).find(|id| !members.contains(id)).context("a third node")?;
         let node = cluster.node(follower);
         let snapshot = Snapshot::take(node, own_dir(node).join(part))?;
+        // On a busy machine the snapshot freezes the node for so long that it is fenced.
+        cluster.ctl(&["cluster", "health", "--wait", "--timeout", "1m"])?;
         write(cluster.node(leader), "t", 100..200)?;
         create(cluster.node(leader), "later", "3")?;
         sleep(NOTICED_AFTER);
