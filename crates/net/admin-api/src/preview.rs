@@ -115,7 +115,7 @@ impl Preview {
         Self {
             changes: plan.changes.clone(),
             effects: plan.effects.clone(),
-            warnings: plan.waits_for.iter().map(|what| format!("it waits for {what}")).collect(),
+            warnings: plan.waits_for.iter().map(|what| format!("it has to wait: {what}")).collect(),
             ..Self::empty(danger)
         }
     }

@@ -102,13 +102,13 @@ pub(crate) async fn settle(
         source.propose(broker, change).await?;
     }
     let matters = source.settings.has_role() && back.is_some_and(|back| back.has_role);
-    let are_active = settled.zip(sites.source_role).filter(|_| matters);
-    let are_active =
-        are_active.map(|roles| <[_; 2]>::from(roles).map(|role| role == SiteRole::Active));
-    Ok(match are_active {
-        Some([true, true]) => Some(RoleTrouble::BothActive),
-        Some([false, false]) => Some(RoleTrouble::NoneActive),
-        _ if settled.is_none() && sites.first_role().is_some() => Some(RoleTrouble::NeedsConsent),
+    let Some(ours) = settled else {
+        return Ok(sites.first_role().map(|_| RoleTrouble::NeedsConsent));
+    };
+    let Some(theirs) = sites.source_role.filter(|_| matters) else { return Ok(None) };
+    Ok(match (ours == SiteRole::Active, theirs == SiteRole::Active) {
+        (true, true) => Some(RoleTrouble::BothActive),
+        (false, false) => Some(RoleTrouble::NoneActive),
         _ => None,
     })
 }

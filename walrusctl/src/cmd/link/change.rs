@@ -1,6 +1,9 @@
 //! Changes of links and their topics: the plan, the request, and the wait for the end.
 
-use std::{cell::LazyCell, time::Duration};
+use std::{
+    cell::{Cell, LazyCell},
+    time::Duration,
+};
 
 use tokio::time::sleep;
 use walrus_admin_api::{
@@ -88,7 +91,9 @@ pub(super) async fn of_topics(
         Journal::Automatic(client).record(console, note).await;
         Ok(accepted)
     };
+    let has_begun = Cell::new(false);
     let to_end = async |begun: WithOperation<LinkPlan>| -> Result<_, Failure> {
+        has_begun.set(true);
         if let Some(id) = begun.operation {
             operation::wait(client, console, id, *deadline).await?;
         } else {
@@ -99,7 +104,10 @@ pub(super) async fn of_topics(
     };
     let proposal = Proposal::new(consent, Journal::Operation, preview).document(&plan);
     let changed = proposal.carry_out_and_follow(console, begin, to_end).await;
-    let changed = changed.map_err(|failure| with_way_on(failure, &plan))?;
+    // A demotion that has not begun has stopped no writer.
+    let is_unfinished = has_begun.get() || request.action != LinkAction::Demote;
+    let changed = changed
+        .map_err(|failure| if is_unfinished { with_way_on(failure, &plan) } else { failure })?;
     let Some(done) = changed else { return Ok(()) };
     console.show(&done, |_| DONE.to_owned())
 }

@@ -18,8 +18,8 @@ pub(super) fn of_ends(
     writer: SourceWriter,
 ) -> Option<([Option<String>; 2], bool)> {
     let split = |from: Offset| {
-        let sides =
-            ["its own", "other"].map(|whose| format!("{whose} records from offset {from} on"));
+        let sides = ["its own records", "other records"]
+            .map(|what| format!("{what} from offset {from} on"));
         Some((sides.map(Some), false))
     };
     let Some(ours) = ours else {
