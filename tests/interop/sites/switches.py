@@ -115,7 +115,10 @@ def disaster(shop: Application, a: SecuredSite, b: SecuredSite) -> None:
     follow(b, "link failover '*' --dry-run")
     follow(b, "link failover '*' --yes")
     # Without names, the command rejects groups that B has seen at work at A in its last round.
-    follow(b, "link release from-a shop-billing shop-workers --yes")
+    # Which groups wait depends on the moment of that round.
+    waiting = [group["group"] for group in b.status()["groups"] if group.get("obstacle")]
+    if waiting:
+        follow(b, f"link release from-a {' '.join(waiting)} --yes")
     print("  failed over to b", flush=True)
 
 
