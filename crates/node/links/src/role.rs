@@ -87,7 +87,9 @@ pub(crate) async fn settle(
     let back = contact.link_back(broker).await?;
     let sites = inquire(broker, before, source, survey, back.as_ref()).await?;
     let settled = sites.settled();
-    if let Some(to) = settled.filter(|_| settled != sites.role) {
+    if settled != sites.role
+        && let Some(to) = settled
+    {
         source.propose(broker, LinkChange::Role { from: sites.role, to }).await?;
     }
 
@@ -105,7 +107,10 @@ pub(crate) async fn settle(
     let Some(ours) = settled else {
         return Ok(sites.first_role().map(|_| RoleTrouble::NeedsConsent));
     };
-    let Some(theirs) = sites.source_role.filter(|_| matters) else { return Ok(None) };
+    if !matters {
+        return Ok(None);
+    }
+    let Some(theirs) = sites.source_role else { return Ok(None) };
     Ok(match (ours == SiteRole::Active, theirs == SiteRole::Active) {
         (true, true) => Some(RoleTrouble::BothActive),
         (false, false) => Some(RoleTrouble::NoneActive),

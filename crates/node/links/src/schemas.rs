@@ -21,7 +21,7 @@ use walrus_metadata::{link::SiteRole, schemas::DIVERGED};
 use walrus_registry::Request;
 use walrus_schema_client::{Error, Registry};
 
-use self::plan::{CopyPlan, Theirs};
+use self::plan::{CopyPlan, SourceSubjects};
 use crate::{
     role,
     source::{Halt, Source},
@@ -89,11 +89,11 @@ fn scope(links: &Links, source: &Source) -> Option<Scope> {
 }
 
 /// Reads the subjects that may differ from those here.
-async fn read(links: &Links, source: &Source, scope: Scope) -> Result<Theirs, Halt> {
+async fn read(links: &Links, source: &Source, scope: Scope) -> Result<SourceSubjects, Halt> {
     // The summary only saves requests, so a source that does not show one is read in full.
     let summary = summary(links, source).await.ok().flatten();
     if summary.is_none() && scope == Scope::Diverged {
-        return Ok(Theirs::default());
+        return Ok(SourceSubjects::default());
     }
     let metadata = links.broker.metadata();
     let has_summary = summary.is_some();
@@ -114,10 +114,12 @@ async fn read(links: &Links, source: &Source, scope: Scope) -> Result<Theirs, Ha
     let mut names: BTreeSet<String> =
         summary.iter().flat_map(|theirs| theirs.0.keys().cloned()).collect();
     if scope == Scope::Diverged && !names.iter().any(is_wanted) {
-        return Ok(Theirs::default());
+        return Ok(SourceSubjects::default());
     }
     let mut surplus = BTreeSet::new();
-    if let Some(theirs) = summary.as_ref().filter(|_| scope == Scope::All) {
+    if scope == Scope::All
+        && let Some(theirs) = &summary
+    {
         surplus = with_surplus(links, source, &ours, theirs).await?;
     }
     let registry = connect(source).await?;
@@ -134,7 +136,7 @@ async fn read(links: &Links, source: &Source, scope: Scope) -> Result<Theirs, Ha
         }
     }
     let denied = read.denied.into_iter().map(|(name, why)| (name, why.to_string())).collect();
-    Ok(Theirs { subjects: read.subjects, denied, surplus })
+    Ok(SourceSubjects { subjects: read.subjects, denied, surplus })
 }
 
 /// The subjects of which only this site has a version or a config, although the two sites are meant

@@ -19,7 +19,7 @@ use super::{Conflicts, moves};
 
 /// What was read of the source.
 #[derive(Debug, Default)]
-pub(super) struct Theirs {
+pub(super) struct SourceSubjects {
     /// The subjects that may differ.
     pub subjects: Subjects,
     /// The subjects that the link may not read.
@@ -40,8 +40,8 @@ pub(super) struct CopyPlan {
 
 impl CopyPlan {
     /// `wanted` is the setting `subjects`.
-    pub(super) fn of(state: Schemas, theirs: Theirs, wanted: &Patterns) -> Self {
-        let Theirs { subjects: mut theirs, denied, surplus } = theirs;
+    pub(super) fn of(state: Schemas, theirs: SourceSubjects, wanted: &Patterns) -> Self {
+        let SourceSubjects { subjects: mut theirs, denied, surplus } = theirs;
         let mut plan =
             Self { state, changes: Vec::new(), conflicts: denied, replaced: BTreeSet::new() };
         for subject in surplus {
@@ -185,7 +185,7 @@ mod tests {
     }
 
     fn copy(ours: &Schemas, theirs: &Schemas) -> CopyPlan {
-        let theirs = Theirs { subjects: subjects(theirs), ..Theirs::default() };
+        let theirs = SourceSubjects { subjects: subjects(theirs), ..SourceSubjects::default() };
         CopyPlan::of(ours.clone(), theirs, &Patterns("*".to_owned()))
     }
 
@@ -229,7 +229,8 @@ mod tests {
             SchemaChange::Delete { subject: "t".into(), versions: vec![2], is_permanent: true };
         let source = ours.changed(None, &[deletion]).unwrap();
         let surplus = BTreeSet::from(["t".to_owned()]);
-        let theirs = Theirs { subjects: subjects(&source), surplus, ..Theirs::default() };
+        let theirs =
+            SourceSubjects { subjects: subjects(&source), surplus, ..SourceSubjects::default() };
         let plan = CopyPlan::of(ours, theirs, &Patterns("*".to_owned()));
         assert_eq!((ids(&plan.state, "t"), ids(&plan.state, "t.diverged")), (vec![1], vec![2]));
         assert_eq!(copy(&source, &plan.state).changes, []);

@@ -91,7 +91,7 @@ impl Planner<'_> {
         other: &OtherSite<'_>,
     ) -> Result<Demotion, ApiError> {
         let name = &*ours.name;
-        let earlier = ours.linked().filter(|_| ours.mirrored_by().is_some());
+        let earlier = if ours.mirrored_by().is_some() { ours.linked() } else { None };
         // A repeated demotion must not take for old what the source has deleted since the first.
         if let Some(earlier) = earlier
             && (!self.request.follows_source || is_as_asked(self.metadata, self.request, name))
@@ -103,16 +103,7 @@ impl Planner<'_> {
         let mut demotion = Demotion { owns_configs, ..Demotion::default() };
         let mut at_stake = Vec::new();
 
-        let mut older = 0;
-        for (index, chain) in ours.partitions() {
-            let Some(start) = other.starts[name].get(&index.0).copied().map(Offset) else {
-                continue;
-            };
-            if start > chain.log_start() {
-                older += start.since(chain.log_start());
-                demotion.source_starts.insert(*index, start);
-            }
-        }
+        let older = note_later_starts(ours, &other.starts[name], &mut demotion);
         if older > 0 {
             let offsets = count(older, "older offset");
             at_stake.push(format!("{offsets} that the source does not have"));
@@ -200,9 +191,10 @@ impl Planner<'_> {
     /// A subject that the other site cannot copy would keep it from promoting the topic.
     async fn wait_for_schemas(&mut self, back: &LinkReport, contact: &Contact) -> Result<(), Halt> {
         let is_copying = back.role == Some(SiteRole::Standby) && !back.is_paused;
-        let Some(patterns) = back.subjects.clone().filter(|_| is_copying).map(Patterns) else {
+        if !is_copying {
             return Ok(());
-        };
+        }
+        let Some(patterns) = back.subjects.clone().map(Patterns) else { return Ok(()) };
         let Some(theirs) = contact.document::<Summary>(Document::Schemas).await? else {
             return Ok(());
         };
@@ -289,6 +281,20 @@ impl OtherSite<'_> {
     }
 }
 
+/// Records in `demotion` where the source begins later than we do. Returns the number of offsets
+/// that only we have.
+fn note_later_starts(ours: &Topic, starts: &BTreeMap<i32, i64>, demotion: &mut Demotion) -> u64 {
+    let mut older = 0;
+    for (index, chain) in ours.partitions() {
+        let Some(start) = starts.get(&index.0).copied().map(Offset) else { continue };
+        if start > chain.log_start() {
+            older += start.since(chain.log_start());
+            demotion.source_starts.insert(*index, start);
+        }
+    }
+    older
+}
+
 const fn retention(config: &TopicConfig) -> Retention {
     Retention {
         compacts: config.cleanup.compact,
@@ -319,7 +325,9 @@ fn check_takeover(Pair { ours, theirs }: &Pair<'_>, other: &OtherSite<'_>) -> Re
         return Err(refusal(what).hint(hint));
     }
     let blocked = other.back.as_ref().and_then(|back| back.blocked.get(name));
-    if let Some(why) = blocked.filter(|_| ours.mirrored_by().is_none()) {
+    if ours.mirrored_by().is_none()
+        && let Some(why) = blocked
+    {
         let what = format!(
             "the source could not promote {name}, because {why} there; no topic was demoted, and \
              this site still accepts writes"

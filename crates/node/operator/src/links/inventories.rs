@@ -33,7 +33,9 @@ pub(super) fn of_ends(
             SourceWriter::Unknown | SourceWriter::OtherLink => None,
         };
     };
-    if let Some(cut) = ours.cut.filter(|_| ours.state == LinkState::SourceWrittenAfterCut) {
+    if ours.state == LinkState::SourceWrittenAfterCut
+        && let Some(cut) = ours.cut
+    {
         return split(cut);
     }
     if ours.state == LinkState::Diverged {

@@ -82,7 +82,10 @@ async fn compare_all(operator: &Operator, comparers: &mut BTreeMap<String, Compa
     let metadata = operator.broker.metadata();
     let is_controller = operator.broker.controller.is_controller();
     comparers.retain(|name, _| is_controller && metadata.link(name).is_some());
-    for name in metadata.links().by_name.keys().filter(|_| is_controller) {
+    if !is_controller {
+        return;
+    }
+    for name in metadata.links().by_name.keys() {
         let Some(source) = operator.links.source(&metadata, name) else { continue };
         let comparer = comparers.entry(name.clone()).or_default();
         let outline = outline(&metadata, name);

@@ -106,7 +106,9 @@ fn part_here(operator: &Operator, metadata: &Metadata, link: &str, settings: &Se
         None => has_mirrors,
     };
     findings.extend(review.of_schemas.into_iter().filter(is_current));
-    findings.extend(review.of_standby.filter(|_| has_mirrors));
+    if has_mirrors {
+        findings.extend(review.of_standby);
+    }
     let groups = round.groups.statuses();
     findings.extend(groups.iter().filter_map(|group| link_groups::of_group(link, group)));
     findings.sort_by_key(|finding| Reverse(finding.severity));
