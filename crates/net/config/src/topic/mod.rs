@@ -6,6 +6,7 @@
 
 pub mod copied;
 mod defaults;
+mod entry;
 mod of_node;
 mod table;
 mod tiering;
@@ -18,11 +19,12 @@ use walrus_controller::placement::LeaderPolicy;
 use walrus_metadata::limits::CONFIG_VALUE_BYTES_MAX;
 use walrus_types::{limits, units};
 
-use self::table::Field;
+use self::entry::Field;
 pub use self::{
     defaults::ConfigDefaults,
+    entry::{Entry, Role},
     table::{
-        CLEANUP_POLICY, ENTRIES, Entry, LEADER_RACKS, ROLLOVER_LEADER, Role, TAKES_LETTERS, entry,
+        CLEANUP_POLICY, ENTRIES, LEADER_RACKS, ROLLOVER_LEADER, TAKES_LETTERS, entry,
         entry_of_broker,
     },
     values::{Values, list},
