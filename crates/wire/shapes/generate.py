@@ -25,8 +25,8 @@ PACKAGE = "kafka-python==3.0.12"
 FOLDER = "kafka/protocol/schemas/resources/"
 GUARD = pathlib.Path(__file__).resolve().parent.parent / "src" / "guard"
 # The responses that walrus-kafka decodes, by key.
-RESPONSES = {0, 1, 2, 3, 8, 9, 10, 15, 16, 17, 18, 19, 20, 21, 22, 27, 29, 32, 35, 36, 37, 42, 43, 44,
-             45, 47, 48, 49, 50, 61, 76, 78, 79, 88, 90, 91}
+RESPONSES = {0, 1, 2, 3, 8, 9, 10, 15, 16, 17, 18, 19, 20, 21, 22, 27, 29, 30, 31, 32, 35, 36, 37, 42,
+             43, 44, 45, 47, 48, 49, 50, 51, 55, 61, 76, 78, 79, 88, 90, 91}
 FIXED = {"bool": 1, "int8": 1, "int16": 2, "uint16": 2, "int32": 4, "uint32": 4,
          "int64": 8, "float64": 8, "uuid": 16}
 FOREVER = 32767

@@ -246,6 +246,26 @@ pub(super) static RESPONSES: &[Shape] = &[
                 Field("Host", Span(0, FOREVER), NEVER, None, Kind::String),
                 Field("Operation", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
                 Field("PermissionType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))])))])))] },
+    Shape { key: 30, name: "CreateAcls", versions: Span(1, 3), flexible: 2, fields: &[
+        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("Results", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+            Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))] },
+    Shape { key: 31, name: "DeleteAcls", versions: Span(1, 3), flexible: 2, fields: &[
+        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("FilterResults", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+            Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+            Field("MatchingAcls", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+                Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
+                Field("ResourceType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
+                Field("ResourceName", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("PatternType", Span(1, FOREVER), NEVER, None, Kind::Fixed(1)),
+                Field("Principal", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("Host", Span(0, FOREVER), NEVER, None, Kind::String),
+                Field("Operation", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
+                Field("PermissionType", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))])))])))] },
     Shape { key: 32, name: "DescribeConfigs", versions: Span(1, 4), flexible: 4, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Results", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
@@ -364,6 +384,42 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("CredentialInfos", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("Mechanism", Span(0, FOREVER), NEVER, None, Kind::Fixed(1)),
                 Field("Iterations", Span(0, FOREVER), NEVER, None, Kind::Fixed(4))])))])))] },
+    Shape { key: 51, name: "AlterUserScramCredentials", versions: Span(0, 0), flexible: 0, fields: &[
+        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+        Field("Results", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("User", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+            Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String)])))] },
+    Shape { key: 55, name: "DescribeQuorum", versions: Span(0, 2), flexible: 0, fields: &[
+        Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+        Field("ErrorMessage", Span(2, FOREVER), Span(2, FOREVER), None, Kind::String),
+        Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("TopicName", Span(0, FOREVER), NEVER, None, Kind::String),
+            Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("PartitionIndex", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
+                Field("ErrorMessage", Span(2, FOREVER), Span(2, FOREVER), None, Kind::String),
+                Field("LeaderId", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                Field("LeaderEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                Field("HighWatermark", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+                Field("CurrentVoters", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                    Field("ReplicaId", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                    Field("ReplicaDirectoryId", Span(2, FOREVER), NEVER, None, Kind::Fixed(16)),
+                    Field("LogEndOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+                    Field("LastFetchTimestamp", Span(1, FOREVER), NEVER, None, Kind::Fixed(8)),
+                    Field("LastCaughtUpTimestamp", Span(1, FOREVER), NEVER, None, Kind::Fixed(8))]))),
+                Field("Observers", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                    Field("ReplicaId", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
+                    Field("ReplicaDirectoryId", Span(2, FOREVER), NEVER, None, Kind::Fixed(16)),
+                    Field("LogEndOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
+                    Field("LastFetchTimestamp", Span(1, FOREVER), NEVER, None, Kind::Fixed(8)),
+                    Field("LastCaughtUpTimestamp", Span(1, FOREVER), NEVER, None, Kind::Fixed(8))])))])))]))),
+        Field("Nodes", Span(2, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+            Field("NodeId", Span(2, FOREVER), NEVER, None, Kind::Fixed(4)),
+            Field("Listeners", Span(2, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
+                Field("Name", Span(2, FOREVER), NEVER, None, Kind::String),
+                Field("Host", Span(2, FOREVER), NEVER, None, Kind::String),
+                Field("Port", Span(2, FOREVER), NEVER, None, Kind::Fixed(2))])))])))] },
     Shape { key: 61, name: "DescribeProducers", versions: Span(0, 0), flexible: 0, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
