@@ -20,11 +20,14 @@
 //! [`StreamsMember`] is a member of a Streams group.
 //!
 //! `client.rs` finds the right node, `connection` exchanges requests and responses; `topics.rs`,
-//! `leaders.rs`, `offsets.rs`, `groups.rs`, `partition.rs` and `describe.rs` have one method for
-//! each request.
+//! `leaders.rs`, `offsets.rs`, `groups.rs`, `partition.rs`, `cluster.rs`, `configs.rs`, `access.rs`
+//! and `describe.rs` have one method for each request.
 
+mod access;
 mod client;
+mod cluster;
 mod codes;
+mod configs;
 mod connection;
 pub mod describe;
 mod error;
@@ -42,7 +45,7 @@ mod quotas;
 mod reader;
 mod records;
 pub mod reset;
-mod secret_file;
+pub mod secret_file;
 mod security;
 mod session;
 mod streams;
@@ -51,6 +54,8 @@ mod versions;
 mod worker;
 
 pub use client::{Client, Limits};
+pub use cluster::{ApiRange, Broker, Overview, Quorum, QuorumMember};
+pub use configs::Configured;
 pub use error::Error;
 pub use filter::{Condition, Filter};
 pub use groups::{GroupOffset, ListedGroup};

@@ -8,7 +8,10 @@ use walrus_login::Secret;
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
 /// The text of the file, without a byte order mark. Blocks on the disk.
-pub(crate) fn read(path: &Path) -> Result<Secret, String> {
+///
+/// # Errors
+/// It cannot be read, is too large, or is in UTF-16.
+pub fn read(path: &Path) -> Result<Secret, String> {
     let failed = |why: &dyn std::fmt::Display| format!("cannot read {}: {why}", path.display());
     let mut bytes = Vec::new();
     let mut file = File::open(path).map_err(|why| failed(&why))?.take(FILE_BYTES_MAX + 1);

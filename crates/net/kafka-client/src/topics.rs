@@ -5,27 +5,15 @@ use std::collections::BTreeMap;
 use walrus_wire::kafka_protocol::{
     error::ResponseError,
     messages::{
-        BrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest,
-        DescribeConfigsRequest, IncrementalAlterConfigsRequest, TopicName,
+        BrokerId, CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, TopicName,
         create_partitions_request::CreatePartitionsTopic,
         create_topics_request::{CreatableTopic, CreatableTopicConfig},
-        describe_configs_request::DescribeConfigsResource,
-        describe_configs_response::DescribeConfigsResourceResult,
-        incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig},
         metadata_response::{MetadataResponsePartition, MetadataResponseTopic},
     },
     protocol::StrBytes,
 };
 
-use crate::{client::Client, error::Error};
-
-/// The resource type of a topic in requests about configs.
-const TOPIC: i8 = 2;
-/// The operation that sets a config. `DELETE` returns to the default.
-const SET: i8 = 0;
-const DELETE: i8 = 1;
-/// The source of a config that is set for the topic itself.
-const SET_ON_TOPIC: i8 = 1;
+use crate::{client::Client, configs::Configured, error::Error};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Topic {
@@ -231,22 +219,7 @@ impl Client {
     /// # Errors
     /// [`Error`].
     pub async fn topic_configs(&self, topic: &str) -> Result<Vec<Config>, Error> {
-        let resource = DescribeConfigsResource::default()
-            .with_resource_type(TOPIC)
-            .with_resource_name(text(topic))
-            .with_configuration_keys(None);
-        let request = DescribeConfigsRequest::default().with_resources(vec![resource]);
-        let response = self.ask_any(&request).await?;
-        let result = response.results.first().ok_or_else(|| Error::missing(about(topic)))?;
-        Error::check(result.error_code, result.error_message.as_deref(), || about(topic))?;
-        let config = |config: &DescribeConfigsResourceResult| Config {
-            name: config.name.to_string(),
-            value: config.value.as_ref().map(ToString::to_string),
-            is_set: config.config_source == SET_ON_TOPIC,
-        };
-        let mut configs: Vec<Config> = result.configs.iter().map(config).collect();
-        configs.sort_by(|a, b| a.name.cmp(&b.name));
-        Ok(configs)
+        self.configs(Configured::Topic(topic)).await
     }
 
     /// Changes configs of a topic. The other ones stay as they are.
@@ -259,45 +232,18 @@ impl Client {
         changes: &[ConfigChange],
         validate_only: bool,
     ) -> Result<(), Error> {
-        let change = |change: &ConfigChange| {
-            AlterableConfig::default()
-                .with_name(text(&change.name))
-                .with_config_operation(if change.value.is_some() { SET } else { DELETE })
-                .with_value(change.value.as_deref().map(text))
-        };
-        let resource = AlterConfigsResource::default()
-            .with_resource_type(TOPIC)
-            .with_resource_name(text(topic))
-            .with_configs(changes.iter().map(change).collect());
-        let request = IncrementalAlterConfigsRequest::default()
-            .with_resources(vec![resource])
-            .with_validate_only(validate_only);
-        let response = self.ask_any(&request).await?;
-        let result = response.responses.first().ok_or_else(|| Error::missing(about(topic)))?;
-        Error::check(result.error_code, result.error_message.as_deref(), || about(topic))
+        self.alter_configs(Configured::Topic(topic), changes, validate_only).await
     }
 
     pub async fn set_group_configs(
         &self,
         group: &str,
-        configs: &std::collections::BTreeMap<String, String>,
+        configs: &BTreeMap<String, String>,
     ) -> Result<(), Error> {
-        const GROUP: i8 = 32;
-        let each = configs.iter().map(|(name, value)| {
-            AlterableConfig::default().with_name(text(name)).with_value(Some(text(value)))
-        });
-        let resource = AlterConfigsResource::default()
-            .with_resource_type(GROUP)
-            .with_resource_name(text(group))
-            .with_configs(each.collect());
-        let response = self
-            .ask_any(&IncrementalAlterConfigsRequest::default().with_resources(vec![resource]))
-            .await?;
-        let result =
-            response.responses.first().ok_or_else(|| Error::missing(format!("group {group}")))?;
-        Error::check(result.error_code, result.error_message.as_deref(), || {
-            format!("group {group}")
-        })
+        let changes = configs
+            .iter()
+            .map(|(name, value)| ConfigChange { name: name.clone(), value: Some(value.clone()) });
+        self.alter_configs(Configured::Group(group), &changes.collect::<Vec<_>>(), false).await
     }
 
     /// The time limit for the node. It is shorter than this client's, so that the response arrives

@@ -7,16 +7,17 @@ use walrus_wire::{
     kafka_protocol::{
         messages::{
             AlterClientQuotasRequest, AlterPartitionReassignmentsRequest,
-            AlterShareGroupOffsetsRequest, ApiVersionsRequest, ApiVersionsResponse,
-            CreatePartitionsRequest, CreateTopicsRequest, DeleteGroupsRequest,
-            DeleteRecordsRequest, DeleteTopicsRequest, DescribeAclsRequest,
-            DescribeClientQuotasRequest, DescribeConfigsRequest, DescribeGroupsRequest,
-            DescribeLogDirsRequest, DescribeProducersRequest, DescribeUserScramCredentialsRequest,
-            ElectLeadersRequest, FetchRequest, FindCoordinatorRequest,
-            IncrementalAlterConfigsRequest, InitProducerIdRequest, ListGroupsRequest,
-            ListOffsetsRequest, MetadataRequest, OffsetCommitRequest, OffsetDeleteRequest,
-            OffsetFetchRequest, ProduceRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
-            ShareGroupHeartbeatRequest, WriteTxnMarkersRequest,
+            AlterShareGroupOffsetsRequest, AlterUserScramCredentialsRequest, ApiVersionsRequest,
+            ApiVersionsResponse, CreateAclsRequest, CreatePartitionsRequest, CreateTopicsRequest,
+            DeleteAclsRequest, DeleteGroupsRequest, DeleteRecordsRequest, DeleteTopicsRequest,
+            DescribeAclsRequest, DescribeClientQuotasRequest, DescribeConfigsRequest,
+            DescribeGroupsRequest, DescribeLogDirsRequest, DescribeProducersRequest,
+            DescribeQuorumRequest, DescribeUserScramCredentialsRequest, ElectLeadersRequest,
+            FetchRequest, FindCoordinatorRequest, IncrementalAlterConfigsRequest,
+            InitProducerIdRequest, ListGroupsRequest, ListOffsetsRequest, MetadataRequest,
+            OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest, ProduceRequest,
+            SaslAuthenticateRequest, SaslHandshakeRequest, ShareGroupHeartbeatRequest,
+            WriteTxnMarkersRequest,
         },
         protocol::Request,
     },
@@ -70,6 +71,10 @@ asks! {
     AlterPartitionReassignmentsRequest "AlterPartitionReassignments" 0 0
     AlterClientQuotasRequest "AlterClientQuotas" 0 1
     DeleteRecordsRequest "DeleteRecords" 0 2
+    CreateAclsRequest "CreateAcls" 1 3
+    DeleteAclsRequest "DeleteAcls" 1 3
+    AlterUserScramCredentialsRequest "AlterUserScramCredentials" 0 0
+    DescribeQuorumRequest "DescribeQuorum" 0 2
     DescribeAclsRequest "DescribeAcls" 1 3
     DescribeClientQuotasRequest "DescribeClientQuotas" 0 1
     DescribeUserScramCredentialsRequest "DescribeUserScramCredentials" 0 0

@@ -66,6 +66,11 @@ pub fn of_password(
     of_salted(mechanism, &salted, salt, iterations)
 }
 
+/// The form in which Kafka's tools send a new password. As slow as [`of_password`].
+pub fn salted(mechanism: Mechanism, password: &str, salt: &[u8], iterations: u32) -> Vec<u8> {
+    algorithms(mechanism).salted(password, salt, iterations)
+}
+
 /// The credential of a password that the client has salted itself, as Kafka's tools do.
 pub fn of_salted(
     mechanism: Mechanism,

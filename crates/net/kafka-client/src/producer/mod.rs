@@ -281,7 +281,7 @@ fn bytes_of(record: &NewRecord<'_>) -> usize {
     bytes(record.key) + bytes(record.value) + headers + RECORD_OVERHEAD
 }
 
-async fn producer_id(client: &Client) -> Result<(i64, i16), Error> {
+pub(crate) async fn producer_id(client: &Client) -> Result<(i64, i16), Error> {
     let request = InitProducerIdRequest::default()
         .with_transactional_id(None)
         .with_transaction_timeout_ms(60_000)

@@ -39,6 +39,15 @@ impl Client {
         let security = security.map_err(|why| format!("{}: {why}", file.display()))?;
         Ok(client.secured(security))
     }
+
+    /// This client with the TLS and login that the text of a properties file asks for. Relative
+    /// paths begin at the working directory, as with Kafka's tools. Blocks on the disk.
+    ///
+    /// # Errors
+    /// What is wrong with the properties, or with a file that they name.
+    pub fn with_properties(self, text: &str) -> Result<Self, String> {
+        Ok(self.secured(security(&Properties::parse(text, Path::new("")))?))
+    }
 }
 
 /// Parses `host:port`. Like Kafka's clients, it ignores a prefix such as `SASL_SSL://`.
