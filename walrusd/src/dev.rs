@@ -148,8 +148,10 @@ pub(crate) fn prepare(config: Config) -> Result<(Config, Option<TemporaryDir>)> 
 /// The ports that `--dev` has chosen for the registry and for operators, if they are in use. Many
 /// programs use 8081, and a test that needs only Kafka should not fail because of that.
 fn taken_ports(config: &Config) -> Vec<u16> {
-    let ports =
-        [("registry.port", config.registry_listen()), ("admin.port", Some(config.admin.listen()))];
+    let ports = [
+        ("registry.port", config.registry_listen().pop()),
+        ("admin.port", Some(config.admin.listen())),
+    ];
     let mut taken = Vec::new();
     for (key, address) in ports {
         if let Some(address) = address

@@ -14,6 +14,7 @@ mod guard;
 mod hangs;
 mod hooks;
 mod listener;
+mod redpanda;
 mod registry;
 mod routes;
 mod server;

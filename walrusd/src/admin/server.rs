@@ -13,8 +13,8 @@ use super::{
     BootstrapSignal, Health, Hooks, Policy,
     caller::Caller,
     hangs::Hangs,
-    listener::{Bounded, Encryption},
-    registry, routes,
+    listener::{Bounded, CONNECTIONS_MAX, Encryption},
+    redpanda, registry, routes,
     sources::Sources,
     unread,
 };
@@ -22,13 +22,41 @@ use super::{
 /// Connections that may wait for an accept.
 const BACKLOG: i32 = 128;
 
+#[derive(Debug, Clone, Copy)]
+enum Port {
+    Admin,
+    Registry,
+    RedpandaAdmin,
+    RedpandaProxy,
+}
+
+impl Port {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Admin => "admin port",
+            Self::Registry => "registry port",
+            Self::RedpandaAdmin => "port for Redpanda's health check",
+            Self::RedpandaProxy => "port in place of Redpanda's HTTP proxy",
+        }
+    }
+
+    const fn settings(self) -> &'static str {
+        match self {
+            Self::Admin => "--admin-host and --admin-port",
+            Self::Registry => "--registry-host and --registry-port",
+            Self::RedpandaAdmin => "redpanda.host and redpanda.admin-port",
+            Self::RedpandaProxy => "redpanda.host and redpanda.proxy-port",
+        }
+    }
+}
+
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "cannot open the {port} port on {at}: {error}\n  \
-     next: set --{port}-host and --{port}-port to a free address of this machine"
+    "cannot open the {} on {at}: {error}\n  next: set {} to a free address of this machine",
+    .port.name(), .port.settings()
 )]
 pub struct AdminError {
-    port: &'static str,
+    port: Port,
     at: HostPort,
     error: io::Error,
 }
@@ -57,7 +85,7 @@ impl AdminServer {
         metrics: Metrics,
         hooks: Option<Hooks>,
     ) -> Result<Self, AdminError> {
-        let (listener, address) = bind("admin", config.listen())?;
+        let (listener, address) = bind(Port::Admin, config.listen())?;
         let sources = Sources {
             health,
             hangs: Hangs::default(),
@@ -78,7 +106,7 @@ impl AdminServer {
             served: JoinSet::new(),
             watcher: JoinSet::new(),
         };
-        server.accept(listener, super::listener::CONNECTIONS_MAX, router);
+        server.accept(listener, CONNECTIONS_MAX, router);
         Ok(server)
     }
 
@@ -87,21 +115,30 @@ impl AdminServer {
         self.watcher.spawn(self.sources.hangs.clone().watch(of_clients));
     }
 
-    /// Also opens the port of the schema registry, if it has one.
+    /// Also opens the ports of the schema registry, and those of the section `redpanda`.
     pub fn with_registry(mut self, config: &Config) -> Result<Self, AdminError> {
-        if let Some((listener, address)) =
-            config.registry_listen().map(|at| bind("registry", at)).transpose()?
-        {
+        let registry = registry::router(self.sources.clone(), Policy::new(config));
+        for at in config.registry_listen() {
+            let (listener, address) = bind(Port::Registry, at)?;
+            self.accept(listener, registry::CONNECTIONS_MAX, registry.clone());
+            self.registry.get_or_insert(address);
+        }
+        for at in config.redpanda_admin_listen() {
+            let (listener, _) = bind(Port::RedpandaAdmin, at)?;
             self.accept(
                 listener,
-                registry::CONNECTIONS_MAX,
-                registry::router(self.sources.clone(), Policy::new(config)),
+                CONNECTIONS_MAX,
+                redpanda::admin_router(self.sources.clone(), config),
             );
-            self.registry = Some(address);
+        }
+        for at in config.redpanda_proxy_listen() {
+            let (listener, _) = bind(Port::RedpandaProxy, at)?;
+            self.accept(listener, CONNECTIONS_MAX, redpanda::proxy_router());
         }
         Ok(self)
     }
 
+    /// The first address of the registry.
     pub fn registry(&self) -> Option<SocketAddr> {
         self.registry
     }
@@ -152,7 +189,7 @@ impl AdminServer {
 }
 
 /// The first address of the host name counts.
-fn bind(port: &'static str, at: HostPort) -> Result<(TcpListener, SocketAddr), AdminError> {
+fn bind(port: Port, at: HostPort) -> Result<(TcpListener, SocketAddr), AdminError> {
     let bound = at.resolve().and_then(|address| listen(address, BACKLOG));
     bound
         .and_then(|listener| listener.local_addr().map(|address| (listener, address)))

@@ -14,3 +14,5 @@ mod daemon_dev;
 mod daemon_import;
 #[cfg(test)]
 mod daemon_life;
+#[cfg(test)]
+mod daemon_redpanda;

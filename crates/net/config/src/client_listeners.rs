@@ -184,7 +184,7 @@ fn set<T>(at: &mut Option<T>, value: T) -> Result<(), NotAnAddress> {
     if at.replace(value).is_none() { Ok(()) } else { Err(NotAnAddress) }
 }
 
-fn checked(name: &str) -> Result<&str, NotAnAddress> {
+pub(super) fn checked(name: &str) -> Result<&str, NotAnAddress> {
     let letter = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     let reserved = [CLIENT, ADVERTISE].iter().any(|word| word.eq_ignore_ascii_case(name));
     let fits = (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(letter) && !reserved;
