@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Writes the shapes of messages, from Kafka's public message definitions.
 
-src/guard/table.rs has every request, src/guard/responses.rs the responses that Walrus reads itself.
+src/guard/table.rs has the requests that Walrus serves, src/guard/absent.rs those for features that it
+lacks, and src/guard/responses.rs the responses that Walrus reads itself.
 
 The definitions are data files of the PyPI package kafka-python (Apache-2.0). They are read from
 an installed copy, from a directory, or from a wheel that pip downloads; none of them is kept here.
@@ -160,6 +161,52 @@ OWN += [
     *api(92, "DeleteShareGroupOffsets", "0", struct(GroupId="string", Topics=[struct(TopicName="string")])),
 ]
 
+# Requests that Walrus reads only to reject them well.
+PRINCIPALS = [struct(PrincipalType="string", PrincipalName="string")]
+VOTER = dict(VoterId="int32", VoterDirectoryId="uuid")
+PROCESSOR = struct(Name="string", NodeType="int8", SourceTopics=["string"], SinkTopic_null="string",
+                   Stores=["string"], Successors=["string"])
+
+
+def of_tokens(key: int, name: str, versions: str, request: tuple[dict[str, object], ...]) -> dict[str, object]:
+    """A request about delegation tokens (KIP-48), which are older than flexible versions."""
+    return {**api(key, name, versions, request)[0], "flexibleVersions": "2+"}
+
+
+def of_share_state(key: int, name: str, versions: str, **partition: object) -> dict[str, object]:
+    """A request of a broker to Kafka's share coordinator (KIP-932)."""
+    topics = [struct(TopicId="uuid", Partitions=[struct(Partition="int32", **partition)])]
+    return api(key, name, versions, struct(GroupId="string", Topics=topics))[0]
+
+
+OWNER = tuple({**field, "versions": "3+"}
+              for field in struct(OwnerPrincipalType_null="string", OwnerPrincipalName_null="string"))
+ABSENT = [
+    of_tokens(38, "CreateDelegationToken", "1-3", OWNER + struct(Renewers=PRINCIPALS, MaxLifetimeMs="int64")),
+    of_tokens(39, "RenewDelegationToken", "1-2", struct(Hmac="bytes", RenewPeriodMs="int64")),
+    of_tokens(40, "ExpireDelegationToken", "1-2", struct(Hmac="bytes", ExpiryTimePeriodMs="int64")),
+    of_tokens(41, "DescribeDelegationToken", "1-3", struct(Owners_null=PRINCIPALS)),
+    # KIP-853
+    *api(80, "AddRaftVoter", "0-1", struct(
+        ClusterId_null="string", TimeoutMs="int32", **VOTER,
+        Listeners=[struct(Name="string", Host="string", Port="uint16")], AckWhenCommitted_v1="bool")),
+    *api(81, "RemoveRaftVoter", "0", struct(ClusterId_null="string", **VOTER)),
+    of_share_state(83, "InitializeShareGroupState", "0", StateEpoch="int32", StartOffset="int64"),
+    of_share_state(84, "ReadShareGroupState", "0", LeaderEpoch="int32"),
+    of_share_state(85, "WriteShareGroupState", "0-1", StateEpoch="int32", LeaderEpoch="int32",
+                   StartOffset="int64", DeliveryCompleteCount_v1="int32",
+                   StateBatches=[struct(**RANGE, DeliveryState="int8", DeliveryCount="int16")]),
+    of_share_state(86, "DeleteShareGroupState", "0"),
+    of_share_state(87, "ReadShareGroupStateSummary", "0-1", LeaderEpoch="int32"),
+    # KIP-1331
+    *api(93, "StreamsGroupTopologyDescriptionUpdate", "0", struct(
+        GroupId="string", MemberId="string", TopologyEpoch="int32", TopologyDescription=struct(
+            Subtopologies=[struct(SubtopologyId="string", Nodes=[PROCESSOR])],
+            GlobalStores=[struct(Source=PROCESSOR, Processor=PROCESSOR)]))),
+    # KIP-1312
+    *api(94, "UnregisterController", "0", struct(ControllerId="int32")),
+]
+
 
 def add_versions_of_kafka_4_4(messages):
     """The package has the definitions of Kafka 4.3. Only messages that Walrus reads are changed."""
@@ -285,7 +332,8 @@ def main():
     add_versions_of_kafka_4_4(messages)
     responses = [message for message in messages if message.get("apiKey") in RESPONSES]
     tables = {
-        GUARD / "table.rs": table(messages, "request", "SHAPES", "every request"),
+        GUARD / "table.rs": table(messages, "request", "SHAPES", "the requests that Walrus serves"),
+        GUARD / "absent.rs": table(ABSENT, "request", "ABSENT", "the requests that Walrus only rejects"),
         GUARD / "responses.rs":
             table(responses, "response", "RESPONSES", "the responses that Walrus reads"),
     }

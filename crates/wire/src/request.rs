@@ -219,6 +219,20 @@ bodies! {
     DescribeTopicPartitions(DescribeTopicPartitionsRequest),
     ShareGroupHeartbeat(ShareGroupHeartbeatRequest),
     ShareGroupDescribe(ShareGroupDescribeRequest),
+    AlterReplicaLogDirs(AlterReplicaLogDirsRequest),
+    CreateDelegationToken(CreateDelegationTokenRequest),
+    RenewDelegationToken(RenewDelegationTokenRequest),
+    ExpireDelegationToken(ExpireDelegationTokenRequest),
+    DescribeDelegationToken(DescribeDelegationTokenRequest),
+    AddRaftVoter(AddRaftVoterRequest),
+    RemoveRaftVoter(RemoveRaftVoterRequest),
+    InitializeShareGroupState(InitializeShareGroupStateRequest),
+    ReadShareGroupState(ReadShareGroupStateRequest),
+    WriteShareGroupState(WriteShareGroupStateRequest),
+    DeleteShareGroupState(DeleteShareGroupStateRequest),
+    ReadShareGroupStateSummary(ReadShareGroupStateSummaryRequest),
+    StreamsGroupTopologyDescriptionUpdate(StreamsGroupTopologyDescriptionUpdateRequest),
+    UnregisterController(UnregisterControllerRequest),
     AlterShareGroupOffsets(AlterShareGroupOffsetsRequest),
     DeleteShareGroupOffsets(DeleteShareGroupOffsetsRequest);
     ShareFetch(share::ShareFetchRequest),
@@ -314,7 +328,7 @@ mod tests {
 
     #[test]
     fn unknown_keys_and_unknown_versions_are_different_errors() {
-        for key in [-1, 4, 83, 9999] {
+        for key in [-1, 4, 82, 9999] {
             let error = decode(frame(key, 0, 1, "x", b"")).unwrap_err();
             assert_eq!(error, RequestError::UnknownKey { key, version: 0 });
         }

@@ -2,7 +2,8 @@
 //!
 //! The response to ApiVersions is made from this table, and the API keys of requests are checked
 //! against it. An API is listed only if it works, or returns an error code that its clients can
-//! handle.
+//! handle. Some clients guess the version of Kafka from this list and stop at the first gap, so it
+//! has every API that a broker of Kafka 4.4 lists.
 //!
 //! Produce is listed from version 0, although only version 3 and later are supported: older
 //! versions of librdkafka compress only if the whole range is listed (KAFKA-18659). Versions 0 to 2
@@ -58,11 +59,17 @@ pub enum Api {
     DescribeConfigs = 32,
     /// Replaces all configs of a resource.
     AlterConfigs = 33,
+    /// Moves partitions between the disks of a node.
+    AlterReplicaLogDirs = 34,
     /// The partitions that a node stores, and their size.
     DescribeLogDirs = 35,
     /// Proves who the client is.
     SaslAuthenticate = 36,
     CreatePartitions = 37,
+    CreateDelegationToken = 38,
+    RenewDelegationToken = 39,
+    ExpireDelegationToken = 40,
+    DescribeDelegationToken = 41,
     DeleteGroups = 42,
     /// Makes the preferred replicas leaders.
     ElectLeaders = 43,
@@ -101,11 +108,21 @@ pub enum Api {
     ShareGroupDescribe = 77,
     ShareFetch = 78,
     ShareAcknowledge = 79,
+    AddRaftVoter = 80,
+    RemoveRaftVoter = 81,
+    /// This and the next four are the requests of brokers to Kafka's share coordinator.
+    InitializeShareGroupState = 83,
+    ReadShareGroupState = 84,
+    WriteShareGroupState = 85,
+    DeleteShareGroupState = 86,
+    ReadShareGroupStateSummary = 87,
     StreamsGroupHeartbeat = 88,
     StreamsGroupDescribe = 89,
     DescribeShareGroupOffsets = 90,
     AlterShareGroupOffsets = 91,
     DeleteShareGroupOffsets = 92,
+    StreamsGroupTopologyDescriptionUpdate = 93,
+    UnregisterController = 94,
 }
 
 /// The versions of an API.
@@ -125,7 +142,7 @@ const fn from(min: i16, max: i16) -> Served {
 
 impl Api {
     /// All APIs, by key.
-    pub const ALL: [Self; 65] = [
+    pub const ALL: [Self; 79] = [
         Self::Produce,
         Self::Fetch,
         Self::ListOffsets,
@@ -156,9 +173,14 @@ impl Api {
         Self::DeleteAcls,
         Self::DescribeConfigs,
         Self::AlterConfigs,
+        Self::AlterReplicaLogDirs,
         Self::DescribeLogDirs,
         Self::SaslAuthenticate,
         Self::CreatePartitions,
+        Self::CreateDelegationToken,
+        Self::RenewDelegationToken,
+        Self::ExpireDelegationToken,
+        Self::DescribeDelegationToken,
         Self::DeleteGroups,
         Self::ElectLeaders,
         Self::IncrementalAlterConfigs,
@@ -186,11 +208,20 @@ impl Api {
         Self::ShareGroupDescribe,
         Self::ShareFetch,
         Self::ShareAcknowledge,
+        Self::AddRaftVoter,
+        Self::RemoveRaftVoter,
+        Self::InitializeShareGroupState,
+        Self::ReadShareGroupState,
+        Self::WriteShareGroupState,
+        Self::DeleteShareGroupState,
+        Self::ReadShareGroupStateSummary,
         Self::StreamsGroupHeartbeat,
         Self::StreamsGroupDescribe,
         Self::DescribeShareGroupOffsets,
         Self::AlterShareGroupOffsets,
         Self::DeleteShareGroupOffsets,
+        Self::StreamsGroupTopologyDescriptionUpdate,
+        Self::UnregisterController,
     ];
 
     /// The supported versions.
@@ -218,6 +249,7 @@ impl Api {
             | Self::SyncGroup
             | Self::ListGroups
             | Self::InitProducerId
+            | Self::AddPartitionsToTxn
             | Self::EndTxn
             | Self::ApiVersions => from(0, 5),
             Self::CreateTopics => from(2, 7),
@@ -231,15 +263,22 @@ impl Api {
             | Self::ListTransactions
             | Self::UpdateFeatures => from(0, 2),
             Self::OffsetForLeaderEpoch => from(2, 4),
-            Self::DescribeAcls | Self::CreateAcls | Self::DeleteAcls => from(1, 3),
+            Self::DescribeAcls
+            | Self::CreateAcls
+            | Self::DeleteAcls
+            | Self::CreateDelegationToken
+            | Self::DescribeDelegationToken => from(1, 3),
             Self::DescribeConfigs => from(1, 4),
             Self::DescribeLogDirs => from(1, 5),
-            // Later versions of AddPartitionsToTxn are for the brokers of a Kafka cluster.
-            Self::CreatePartitions | Self::DeleteGroups | Self::AddPartitionsToTxn => from(0, 3),
+            Self::CreatePartitions | Self::DeleteGroups => from(0, 3),
             Self::ShareGroupHeartbeat | Self::ShareGroupDescribe | Self::WriteTxnMarkers => {
                 from(1, 1)
             }
-            Self::ShareFetch | Self::ShareAcknowledge => from(1, 2),
+            Self::ShareFetch
+            | Self::ShareAcknowledge
+            | Self::AlterReplicaLogDirs
+            | Self::RenewDelegationToken
+            | Self::ExpireDelegationToken => from(1, 2),
             Self::IncrementalAlterConfigs
             | Self::AlterPartitionReassignments
             | Self::DescribeClientQuotas
@@ -250,6 +289,9 @@ impl Api {
             | Self::StreamsGroupHeartbeat
             | Self::StreamsGroupDescribe
             | Self::DescribeShareGroupOffsets
+            | Self::AddRaftVoter
+            | Self::WriteShareGroupState
+            | Self::ReadShareGroupStateSummary
             | Self::ListConfigResources => from(0, 1),
             Self::OffsetDelete
             | Self::ListPartitionReassignments
@@ -262,6 +304,12 @@ impl Api {
             | Self::PushTelemetry
             | Self::AlterShareGroupOffsets
             | Self::DeleteShareGroupOffsets
+            | Self::RemoveRaftVoter
+            | Self::InitializeShareGroupState
+            | Self::ReadShareGroupState
+            | Self::DeleteShareGroupState
+            | Self::StreamsGroupTopologyDescriptionUpdate
+            | Self::UnregisterController
             | Self::DescribeTopicPartitions => from(0, 0),
         }
     }
@@ -329,6 +377,16 @@ mod tests {
             }
         }
         assert_eq!(found, Api::ALL.len());
+    }
+
+    #[test]
+    fn every_api_of_a_kafka_broker_is_listed() {
+        // Only Kafka's controllers list these.
+        let of_controllers = [52, 53, 54, 56, 58, 59, 62, 63, 67, 70, 73, 82];
+        for key in ApiKey::iter() {
+            let is_listed = Api::from_key(key as i16).is_some();
+            assert_eq!(is_listed, !of_controllers.contains(&(key as i16)), "{key:?}");
+        }
     }
 
     #[test]

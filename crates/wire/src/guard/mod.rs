@@ -17,6 +17,7 @@
 //! `shapes/generate.py` generates it from Kafka's message definitions. Where to read next:
 //! `request.rs`.
 
+mod absent;
 mod responses;
 mod shape;
 mod table;
@@ -147,10 +148,10 @@ fn shape_of(key: i16) -> Option<&'static Shape> {
     let guess = usize::try_from(key).ok().and_then(|at| table::SHAPES.get(at));
     match guess.filter(|shape| shape.key == key) {
         Some(shape) => Some(shape),
-        None => {
-            let at = table::SHAPES.binary_search_by_key(&key, |shape| shape.key).ok()?;
-            table::SHAPES.get(at)
-        }
+        None => match table::SHAPES.binary_search_by_key(&key, |shape| shape.key) {
+            Ok(at) => table::SHAPES.get(at),
+            Err(_) => absent::ABSENT.iter().find(|shape| shape.key == key),
+        },
     }
 }
 

@@ -64,4 +64,9 @@ decoders! {
     PushTelemetryRequest ListConfigResourcesRequest DescribeTopicPartitionsRequest ShareGroupHeartbeatRequest
     ShareGroupDescribeRequest ShareFetchRequest ShareAcknowledgeRequest StreamsHeartbeatRequest
     DescribeRequest DescribeOffsetsRequest AlterShareGroupOffsetsRequest DeleteShareGroupOffsetsRequest
+    CreateDelegationTokenRequest RenewDelegationTokenRequest ExpireDelegationTokenRequest
+    DescribeDelegationTokenRequest AddRaftVoterRequest RemoveRaftVoterRequest
+    InitializeShareGroupStateRequest ReadShareGroupStateRequest WriteShareGroupStateRequest
+    DeleteShareGroupStateRequest ReadShareGroupStateSummaryRequest
+    StreamsGroupTopologyDescriptionUpdateRequest UnregisterControllerRequest
 }

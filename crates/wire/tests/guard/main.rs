@@ -6,6 +6,8 @@
 //!
 //! These tests are a program of their own, because they measure the allocator of the whole process.
 
+#[path = "../../src/guard/absent.rs"]
+mod absent;
 mod decoders;
 #[path = "../../src/guard/responses.rs"]
 mod responses;
@@ -43,7 +45,7 @@ fn alone() -> MutexGuard<'static, ()> {
 /// Every key and version that both the table and the decoder know.
 fn all() -> Vec<(&'static Shape, i16, i16)> {
     let mut all = Vec::new();
-    for shape in table::SHAPES {
+    for shape in table::SHAPES.iter().chain(absent::ABSENT) {
         let key = shape.key;
         let decoded = decoders::of(key).versions;
         let last = decoded.max.min(shape.versions.1);
@@ -359,7 +361,7 @@ fn random_frame(rng: &mut StdRng) -> Bytes {
     if rng.random_ratio(1, 4) {
         frame.extend((0..rng.random_range(0..60)).map(|_| rng.random::<u8>()));
     } else {
-        let shape = table::SHAPES.iter().find(|shape| shape.key == api.key());
+        let shape = table::SHAPES.iter().chain(absent::ABSENT).find(|shape| shape.key == api.key());
         let shape = shape.expect("a served key has a shape");
         frame.extend(sample::body(shape, version.max(0), Style::Plain, rng));
     }
