@@ -128,14 +128,7 @@ fn reads() -> Vec<Known> {
 
 /// What is not served is not advertised.
 fn served() -> Vec<Known> {
-    let absent: &[(&[&str], &str)] = &[
-        (&["38", "39", "40", "41"], "there are no delegation tokens"),
-        (&["83", "84", "85", "86", "87"], "what Kafka's nodes ask each other about share groups"),
-        (&["34"], "a node has one folder"),
-        (&["80", "81"], "nodes are taken in and out by walrusctl"),
-    ];
     let newer: &[(&[&str], &str)] = &[
-        (&["24"], "later versions are for Kafka's nodes; here they use the peer port"),
         (&["27"], "the last version is for Kafka's nodes; here they use the peer port"),
         (&["18", "28", "42", "88", "89"], "the last version is one of Kafka 4.4"),
     ];
@@ -145,9 +138,7 @@ fn served() -> Vec<Known> {
     };
     let mut keys =
         vec![key("71", "*", ["absent", "*"], PLUGIN), key("72", "*", ["absent", "*"], PLUGIN)];
-    for (some, why) in absent {
-        keys.extend(some.iter().map(|name| key(name, "*", ["*", "absent"], why)));
-    }
+    keys.extend(["93", "94"].map(|name| key(name, "*", ["absent", "*"], "it is one of Kafka 4.4")));
     for (some, why) in newer {
         keys.extend(some.iter().map(|name| key(name, ".max_version", ["*", "*"], why)));
     }

@@ -40,12 +40,6 @@ ANYWHERE = {
        for mechanism in ("PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512")},
 }
 
-#: Where the broker is Walrus.
-WALRUS = {
-    "admin::test_alter_replica_log_dirs":
-        Known("failed", "does not support the 'AlterReplicaLogDirsRequest'",
-              "a partition is spread over a node's disks, so no replica moves between them"),
-}
 #: Where it is three nodes, which are 1 to 3.
 THREE = {
     "admin::test_create_partitions":
@@ -57,8 +51,8 @@ THREE = {
 #: What is expected of each kind of broker.
 LISTS = {
     "kafka": ANYWHERE,
-    "walrus": {**ANYWHERE, **WALRUS},
-    "three": {**ANYWHERE, **WALRUS, **THREE},
+    "walrus": ANYWHERE,
+    "three": {**ANYWHERE, **THREE},
 }
 
 

@@ -70,7 +70,12 @@ pub(crate) const fn needs(api: Api) -> Needs {
         | Api::ShareAcknowledge
         | Api::AlterShareGroupOffsets
         | Api::OffsetCommit => group_and_topic(O::Read, O::Read),
-        Api::AddPartitionsToTxn => Needs { transactional_id: Some(O::Write), ..topic(O::Write) },
+        // The versions for brokers need the permission on the cluster, and no other.
+        Api::AddPartitionsToTxn => Needs {
+            transactional_id: Some(O::Write),
+            cluster: Some(O::ClusterAction),
+            ..topic(O::Write)
+        },
         Api::AddOffsetsToTxn => Needs { transactional_id: Some(O::Write), ..group(O::Read) },
         Api::EndTxn => Needs { transactional_id: Some(O::Write), ..NOTHING },
         Api::TxnOffsetCommit => {
@@ -78,7 +83,11 @@ pub(crate) const fn needs(api: Api) -> Needs {
         }
         Api::OffsetFetch => group_and_topic(O::Describe, O::Describe),
         Api::FindCoordinator => Needs { transactional_id: Some(O::Describe), ..group(O::Describe) },
-        Api::JoinGroup | Api::SyncGroup | Api::Heartbeat | Api::LeaveGroup => group(O::Read),
+        Api::JoinGroup
+        | Api::SyncGroup
+        | Api::Heartbeat
+        | Api::LeaveGroup
+        | Api::StreamsGroupTopologyDescriptionUpdate => group(O::Read),
         Api::ShareGroupHeartbeat | Api::StreamsGroupHeartbeat | Api::ConsumerGroupHeartbeat => {
             group_and_topic(O::Read, O::Describe)
         }
@@ -115,7 +124,16 @@ pub(crate) const fn needs(api: Api) -> Needs {
         | Api::ElectLeaders
         | Api::UpdateFeatures
         | Api::WriteTxnMarkers
+        | Api::AlterReplicaLogDirs
+        | Api::AddRaftVoter
+        | Api::RemoveRaftVoter
+        | Api::UnregisterController
         | Api::UnregisterBroker => cluster(O::Alter),
+        Api::InitializeShareGroupState
+        | Api::ReadShareGroupState
+        | Api::WriteShareGroupState
+        | Api::DeleteShareGroupState
+        | Api::ReadShareGroupStateSummary => cluster(O::ClusterAction),
         Api::DescribeTransactions => {
             Needs { transactional_id: Some(O::Describe), ..topic(O::Describe) }
         }
@@ -125,6 +143,10 @@ pub(crate) const fn needs(api: Api) -> Needs {
         | Api::SaslAuthenticate
         | Api::DescribeCluster
         | Api::GetTelemetrySubscriptions
+        | Api::CreateDelegationToken
+        | Api::RenewDelegationToken
+        | Api::ExpireDelegationToken
+        | Api::DescribeDelegationToken
         | Api::PushTelemetry => NOTHING,
     }
 }

@@ -86,8 +86,18 @@ pub(super) fn response(head: &Head, body: &Body, refusal: &Refusal) -> Option<Re
         Body::ListConfigResources(_) => {
             head.ready(&ListConfigResourcesResponse::default().with_error_code(code))
         }
-        // Their handlers repeat the error for each entry.
-        Body::WriteTxnMarkers(_) | Body::AlterClientQuotas(_) => return None,
+        // Their handlers repeat the error for each entry, or reject every request in one place.
+        Body::WriteTxnMarkers(_)
+        | Body::AlterClientQuotas(_)
+        | Body::AlterReplicaLogDirs(_)
+        | Body::AddRaftVoter(_)
+        | Body::RemoveRaftVoter(_)
+        | Body::UnregisterController(_)
+        | Body::InitializeShareGroupState(_)
+        | Body::ReadShareGroupState(_)
+        | Body::WriteShareGroupState(_)
+        | Body::DeleteShareGroupState(_)
+        | Body::ReadShareGroupStateSummary(_) => return None,
         // An API without a row here is still refused.
         _ => Reply::Close,
     })

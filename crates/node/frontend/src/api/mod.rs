@@ -4,6 +4,7 @@
 //! and appending a batch) runs in [`begin`]. The part that may take long (waiting for replicas or
 //! new records) is returned as [`Reply::Later`].
 
+mod absent;
 mod catch_up;
 mod changes;
 mod cluster;
@@ -45,6 +46,7 @@ use walrus_wire::{Api, Body, Request, RequestError};
 
 pub use self::head::Head;
 use self::{
+    absent::{share_state, tokens},
     reporter::Reporter,
     security::{acls, sasl, users},
 };
@@ -323,5 +325,21 @@ async fn dispatch(
         Body::DescribeTopicPartitions(body) => {
             topics::describe_partitions::begin(frontend, client.local, head, &body)
         }
+        Body::AlterReplicaLogDirs(body) => cluster::move_dirs::begin(frontend, &head, &body),
+        Body::CreateDelegationToken(body) => tokens::create(client, &head, &body),
+        Body::RenewDelegationToken(_) => tokens::renew(client, &head),
+        Body::ExpireDelegationToken(_) => tokens::expire(client, &head),
+        Body::DescribeDelegationToken(_) => tokens::describe(client, &head),
+        Body::AddRaftVoter(_) => absent::add_voter(&head),
+        Body::RemoveRaftVoter(_) => absent::remove_voter(&head),
+        Body::UnregisterController(_) => absent::unregister_controller(&head),
+        Body::StreamsGroupTopologyDescriptionUpdate(body) => {
+            absent::describe_topology(&head, &body)
+        }
+        Body::InitializeShareGroupState(body) => share_state::initialize(&head, &body),
+        Body::ReadShareGroupState(body) => share_state::read(&head, &body),
+        Body::WriteShareGroupState(body) => share_state::write(&head, &body),
+        Body::DeleteShareGroupState(body) => share_state::delete(&head, &body),
+        Body::ReadShareGroupStateSummary(body) => share_state::summarize(&head, &body),
     }
 }

@@ -57,14 +57,18 @@ macro_rules! one_message {
 }
 
 one_message!(
+    messages::AddRaftVoterResponse,
     messages::ConsumerGroupHeartbeatResponse,
     messages::DescribeAclsResponse,
     messages::DescribeClientQuotasResponse,
     messages::DescribeClusterResponse,
     messages::ListPartitionReassignmentsResponse,
+    messages::RemoveRaftVoterResponse,
     messages::SaslAuthenticateResponse,
     messages::ShareGroupHeartbeatResponse,
+    messages::StreamsGroupTopologyDescriptionUpdateResponse,
     messages::UnregisterBrokerResponse,
+    messages::UnregisterControllerResponse,
     streams::HeartbeatResponse,
 );
 

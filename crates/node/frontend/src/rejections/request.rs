@@ -70,6 +70,7 @@ pub(crate) fn resource_of(body: &Body) -> Option<Resource> {
         Body::ConsumerGroupHeartbeat(body) => group(&body.group_id),
         Body::ShareGroupHeartbeat(body) => group(&body.group_id),
         Body::StreamsGroupHeartbeat(body) => group(&body.group),
+        Body::StreamsGroupTopologyDescriptionUpdate(body) => group(&body.group_id),
         Body::ShareFetch(body) => group(body.group.as_ref()?),
         Body::ShareAcknowledge(body) => group(body.group.as_ref()?),
         Body::AlterShareGroupOffsets(body) => group(&body.group_id),
