@@ -19,7 +19,7 @@ use crate::{
     net::replies::Reply,
 };
 
-/// The first version with one result for all features.
+/// The first version without a result for each feature.
 const TOGETHER_SINCE: i16 = 2;
 
 /// Finalises the feature level.
@@ -28,22 +28,22 @@ pub(crate) async fn begin(
     head: Head,
     request: &UpdateFeaturesRequest,
 ) -> Reply {
+    let done = update(frontend, request).await;
+    head.ready(&response(head.version, &request.feature_updates, done))
+}
+
+/// As in Kafka, one invalid update fails the request, and none of the others is made.
+async fn update(frontend: &Frontend, request: &UpdateFeaturesRequest) -> Result<(), Refusal> {
     let finalized = frontend.broker.metadata().features().level();
-    let mut results = Vec::with_capacity(request.feature_updates.len());
+    let mut highest = None;
     for update in &request.feature_updates {
-        let done = match wanted(update, finalized) {
-            Ok(level) => {
-                let finished = match frontend.operators() {
-                    Ok(operators) => operators.finish_upgrade(level, request.validate_only).await,
-                    Err(why) => Err(why),
-                };
-                finished.map_err(|why| Refusal::from(&why))
-            }
-            Err(why) => Err(Refusal::new(ResponseError::InvalidUpdateVersion, why.to_string())),
-        };
-        results.push((update, done));
+        let level = wanted(update, finalized)
+            .map_err(|why| Refusal::new(ResponseError::InvalidUpdateVersion, why.to_string()))?;
+        highest = highest.max(Some(level));
     }
-    head.ready(&response(head.version, results))
+    let Some(level) = highest else { return Ok(()) };
+    let operators = frontend.operators().map_err(|why| Refusal::from(&why))?;
+    operators.finish_upgrade(level, request.validate_only).await.map_err(|why| Refusal::from(&why))
 }
 
 /// Why a feature level cannot be finalised.
@@ -85,25 +85,20 @@ fn wanted(update: &FeatureUpdateKey, finalized: FeatureLevel) -> Result<u16, Inv
 
 fn response(
     version: i16,
-    results: Vec<(&FeatureUpdateKey, Result<(), Refusal>)>,
+    updates: &[FeatureUpdateKey],
+    done: Result<(), Refusal>,
 ) -> UpdateFeaturesResponse {
-    let response = UpdateFeaturesResponse::default().with_error_message(None);
-    if version >= TOGETHER_SINCE {
-        return match results.into_iter().find_map(|(_, done)| done.err()) {
-            None => response,
-            Some(why) => response.with_error_code(why.code.code()).with_error_message(why.words()),
-        };
+    let mut response = UpdateFeaturesResponse::default().with_error_message(None);
+    if let Err(why) = done {
+        return response.with_error_code(why.code.code()).with_error_message(why.words());
     }
-    let results = results.into_iter().map(|(update, done)| {
-        let result = UpdatableFeatureResult::default()
-            .with_feature(update.feature.clone())
-            .with_error_message(None);
-        match done {
-            Ok(()) => result,
-            Err(why) => result.with_error_code(why.code.code()).with_error_message(why.words()),
+    if version < TOGETHER_SINCE {
+        for update in updates {
+            let result = UpdatableFeatureResult::default().with_feature(update.feature.clone());
+            response.results.push(result.with_error_message(None));
         }
-    });
-    response.with_results(results.collect())
+    }
+    response
 }
 
 #[cfg(test)]
@@ -143,15 +138,15 @@ mod tests {
     }
 
     #[test]
-    fn an_error_is_in_the_field_that_the_version_has() {
-        let update = FeatureUpdateKey::default();
-        for version in 0..=2 {
-            let refused = Refusal::new(ResponseError::InvalidUpdateVersion, "why".to_owned());
-            let response = response(version, vec![(&update, Ok(())), (&update, Err(refused))]);
-            wire::encode(1, version, &response).unwrap();
-            let each: Vec<i16> = response.results.iter().map(|result| result.error_code).collect();
-            let expected = if version < 2 { (0, vec![0, 95]) } else { (95, vec![]) };
-            assert_eq!((response.error_code, each), expected);
+    fn an_error_fails_the_whole_request_in_every_version() {
+        let updates = [FeatureUpdateKey::default()];
+        for (version, results) in [(0, 1), (1, 1), (2, 0)] {
+            let refused = Refusal::new(ResponseError::InvalidUpdateVersion, "why");
+            for (done, expected) in [(Ok(()), (0, results)), (Err(refused), (95, 0))] {
+                let response = response(version, &updates, done);
+                wire::encode(1, version, &response).unwrap();
+                assert_eq!((response.error_code, response.results.len()), expected);
+            }
         }
     }
 }
