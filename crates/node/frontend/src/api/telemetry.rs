@@ -27,7 +27,7 @@ use crate::{
 };
 
 /// The largest push, before and after its decompression: Kafka's default.
-const PUSH_BYTES_MAX: usize = 1 << 20;
+pub(super) const PUSH_BYTES_MAX: usize = 1 << 20;
 /// The accepted compression types by their codes, in order of preference. Uncompressed data (0) is
 /// always accepted.
 const CODECS: [(i8, Codec); 4] =
@@ -35,6 +35,9 @@ const CODECS: [(i8, Codec); 4] =
 
 /// One push is read at a time, which limits the memory and the CPU that metrics can take.
 static READING: PerProcess<Semaphore> = PerProcess::new(|| Semaphore::new(1));
+/// Most pushes that are read or wait for that. A push that waits holds back the requests behind it.
+const WAITING_MAX: usize = 32;
+static WAITING: PerProcess<Semaphore> = PerProcess::new(|| Semaphore::new(WAITING_MAX));
 
 /// Tells a client its id and the metrics that it should push.
 pub(super) fn subscriptions(
@@ -101,10 +104,11 @@ async fn take(
     if kept.is_early(instance, interval_ms, at) {
         return Err(ResponseError::ThrottlingQuotaExceeded);
     }
-    // Waiting would hold back the records behind this request, and the next push comes soon.
-    let Ok(turn) = READING.try_acquire() else { return Ok(()) };
+    // After this error a client keeps its subscription, and pushes again after its interval.
+    let place = WAITING.try_acquire().map_err(|_full| ResponseError::ThrottlingQuotaExceeded)?;
+    let turn = READING.acquire().await.map_err(|_closed| ResponseError::ThrottlingQuotaExceeded)?;
     let read = spawn_blocking(move || read(codec, &request.metrics, &wanted)).await;
-    drop(turn);
+    drop((turn, place));
     let values = read.map_err(|_stopping| ResponseError::ThrottlingQuotaExceeded)??;
     let client_id = client.connection.client_id().unwrap_or_default().to_owned();
     let connection = client.connection.number();

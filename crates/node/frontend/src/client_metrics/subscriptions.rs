@@ -12,6 +12,9 @@ use regex_lite::{Regex, RegexBuilder};
 use walrus_config::topic::list;
 use walrus_metadata::Metadata;
 use walrus_types::hash::hash_64;
+use walrus_wire::kafka_protocol::error::ResponseError;
+
+use crate::codes::Refusal;
 
 /// The beginning of the keys in the configs of the cluster.
 pub const PREFIX: &str = "client-metrics.";
@@ -65,17 +68,24 @@ pub(crate) fn all(metadata: &Metadata) -> Configs {
     all
 }
 
-/// Returns the value as it is stored, or what is wrong with it.
-pub(crate) fn check(config: &str, value: &str) -> Result<String, String> {
+/// Returns the value as it is stored. The codes are Kafka's: `INVALID_CONFIG` for a value that
+/// cannot be parsed, and `INVALID_REQUEST` for an unknown name or a number out of range.
+pub(crate) fn check(config: &str, value: &str) -> Result<String, Refusal> {
+    let unreadable = |why: String| Refusal::new(ResponseError::InvalidConfig, why);
     match config {
         METRICS => {}
         INTERVAL if interval_ms(value).is_some() => return Ok(value.trim().to_owned()),
         INTERVAL => {
             let (min, max) = INTERVALS_MS.into_inner();
-            return Err(format!("{INTERVAL} is {value:?}, and has to be from {min} to {max}"));
+            let why = format!("{INTERVAL} is {value:?}, and has to be from {min} to {max}");
+            let is_number = value.trim().parse::<i32>().is_ok();
+            return Err(if is_number { Refusal::invalid(why) } else { unreadable(why) });
         }
-        MATCH => drop(patterns(value)?),
-        other => return Err(format!("unknown config {other:?}: use {}", CONFIGS.join(", "))),
+        MATCH => drop(patterns(value).map_err(unreadable)?),
+        other => {
+            let why = format!("unknown config {other:?}: use {}", CONFIGS.join(", "));
+            return Err(Refusal::invalid(why));
+        }
     }
     Ok(list(value).collect::<Vec<_>>().join(","))
 }
@@ -140,7 +150,8 @@ impl Subscriptions {
         if prefixes.contains(ALL) {
             prefixes.retain(|prefix| prefix == ALL);
         }
-        let interval_ms = fitting().map(|one| one.interval_ms).min().unwrap_or(INTERVAL_MS);
+        // As in Kafka, a subscription can only shorten the default interval.
+        let interval_ms = fitting().map(|one| one.interval_ms).fold(INTERVAL_MS, u32::min);
         Wanted { prefixes, interval_ms }
     }
 }
@@ -174,6 +185,7 @@ mod tests {
         let subscriptions = Subscriptions::parse(&Configs::from([
             subscription("shop", ["producer.", "1000", "client_id=shop-.*"]),
             subscription("web", ["consumer.", "5000", "client_id=.*-web"]),
+            subscription("slow", ["consumer.", "600000", "client_id=slow"]),
         ]));
         let wanted = |client_id: &str| {
             subscriptions.wanted(&["", client_id, "", "", "", ""].map(str::to_owned))
@@ -182,15 +194,21 @@ mod tests {
         assert!(wanted("shop-1").has("producer.queue") && !wanted("shop-1").has("consumer.lag"));
         assert!(wanted("shop-web").has("consumer.lag"));
         assert_eq!(wanted("shop-web").interval_ms, 1_000);
+        assert_eq!(wanted("slow").interval_ms, INTERVAL_MS);
         assert_ne!(wanted("shop-web").id(), wanted("shop-1").id());
     }
 
     #[test]
-    fn wrong_values_are_rejected() {
-        for (config, value) in
-            [(INTERVAL, "99"), (MATCH, "user=a"), (MATCH, "client_id=("), ("x", "")]
-        {
-            assert!(check(config, value).is_err(), "{config}={value}");
+    fn wrong_values_are_rejected_with_kafkas_codes() {
+        use ResponseError::{InvalidConfig, InvalidRequest};
+        for (config, value, code) in [
+            (INTERVAL, "99", InvalidRequest),
+            (INTERVAL, "soon", InvalidConfig),
+            (MATCH, "user=a", InvalidConfig),
+            (MATCH, "client_id=(", InvalidConfig),
+            ("x", "", InvalidRequest),
+        ] {
+            assert_eq!(check(config, value).unwrap_err().code, code, "{config}={value}");
         }
     }
 }
