@@ -37,6 +37,9 @@ pub enum Reach {
     /// The nodes should agree about a list. If they do not, only the words that all of them have
     /// apply, because each word deletes something.
     Common,
+    /// The nodes should agree about a switch. If they do not, it is off everywhere, because it
+    /// allows a deletion.
+    Unanimous,
 }
 
 impl Reach {
@@ -55,12 +58,21 @@ impl Reach {
                 }
                 Some(words.join(","))
             }
+            Self::Unanimous => Some(values.iter().all(|value| *value == "true").to_string()),
         }
     }
 }
 
 /// The setting with the default of `cleanup.policy`.
 pub const CLEANUP_POLICY: &str = "topics.cleanup-policy";
+
+/// The setting that allows the deletion of topics.
+pub const DELETION: &str = "topics.deletion";
+/// Why a topic is not deleted while [`DELETION`] is false.
+pub const DELETION_IS_OFF: &str = "the deletion of topics is disabled by topics.deletion (Kafka's \
+    delete.topic.enable); to allow it: walrusctl config set topics.deletion=true";
+/// The setting with the default of `max.decompressed.message.bytes`.
+const DECOMPRESSED_BYTES_MAX: &str = "topics.decompressed-bytes-max";
 
 /// The settings that the metadata can have. Read them from [`Settings`], or else from `Live`.
 pub const KEYS: &[(&str, Reach)] = &[
@@ -103,11 +115,15 @@ pub const KEYS: &[(&str, Reach)] = &[
     (CLEANUP_POLICY, Reach::Common),
     ("topics.compaction-lag-ms-max", Reach::Greatest),
     ("topics.compaction-lag-ms-min", Reach::Greatest),
+    (DECOMPRESSED_BYTES_MAX, Reach::Cluster),
     ("topics.delete-retention-ms", Reach::Greatest),
+    (DELETION, Reach::Unanimous),
     ("topics.local-retention-bytes", Reach::Cluster),
     ("topics.local-retention-ms", Reach::Cluster),
     ("topics.message-bytes-max", Reach::Cluster),
     ("topics.min-insync-replicas", Reach::Cluster),
+    ("topics.offsets-min-insync-replicas", Reach::Cluster),
+    ("topics.offsets-replication-factor", Reach::Cluster),
     ("topics.partitions", Reach::Cluster),
     ("topics.replication-factor", Reach::Cluster),
     ("topics.retention-bytes", Reach::Greatest),
@@ -116,6 +132,8 @@ pub const KEYS: &[(&str, Reach)] = &[
     ("topics.timestamp-after-ms-max", Reach::Cluster),
     ("topics.timestamp-before-ms-max", Reach::Cluster),
     ("topics.timestamp-type", Reach::Cluster),
+    ("topics.transactions-min-insync-replicas", Reach::Cluster),
+    ("topics.transactions-replication-factor", Reach::Cluster),
     ("transactions.id-expiration-ms", Reach::Greatest),
 ];
 
@@ -140,11 +158,23 @@ const FURTHER_KEYS: &[&str] = &[
     "topics.timestamp-type",
 ];
 
+/// The settings of [`KEYS`] that nodes before [`Feature::TopicSafeguards`] do not know.
+const SAFEGUARD_KEYS: &[&str] = &[
+    DECOMPRESSED_BYTES_MAX,
+    DELETION,
+    "topics.offsets-min-insync-replicas",
+    "topics.offsets-replication-factor",
+    "topics.transactions-min-insync-replicas",
+    "topics.transactions-replication-factor",
+];
+
 /// The feature without which some nodes would ignore this dynamic setting in the metadata.
 pub fn feature(key: &str, is_for_one_node: bool) -> Feature {
     let is_compared = is_for_one_node && reach(key) != Some(Reach::Node);
     if key == cluster_name::KEY {
         Feature::ClusterName
+    } else if SAFEGUARD_KEYS.contains(&key) {
+        Feature::TopicSafeguards
     } else if is_compared || FURTHER_KEYS.contains(&key) {
         Feature::FurtherSettings
     } else {
@@ -199,7 +229,9 @@ pub fn settable(name: &str, is_for_one_node: bool) -> Result<&'static str, Inval
         None => Err(Invalid::Name(format!(
             "{name} cannot change while a node runs: set {key} in its flags, variables or file, and restart it"
         ))),
-        Some(Reach::Cluster | Reach::Greatest | Reach::Common) if is_for_one_node => {
+        Some(Reach::Cluster | Reach::Greatest | Reach::Common | Reach::Unanimous)
+            if is_for_one_node =>
+        {
             Err(Invalid::Name(format!(
                 "{key} must be equal on all nodes: set it for the cluster, not for one node"
             )))
@@ -348,7 +380,14 @@ mod tests {
 
     #[test]
     fn the_further_settings_are_dynamic() {
-        assert!(FURTHER_KEYS.iter().all(|key| reach(key).is_some()));
+        assert!(FURTHER_KEYS.iter().chain(SAFEGUARD_KEYS).all(|key| reach(key).is_some()));
+    }
+
+    #[test]
+    fn one_node_that_forbids_the_deletion_of_topics_forbids_it_everywhere() {
+        let reach = reach(DELETION).unwrap();
+        assert_eq!(reach.safest(&["true", "false", "true"]).as_deref(), Some("false"));
+        assert_eq!(reach.safest(&["true"]).as_deref(), Some("true"));
     }
 
     #[test]

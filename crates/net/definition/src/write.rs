@@ -104,7 +104,7 @@ pub fn schema() -> Json {
 }
 
 fn topic() -> Json {
-    let configs = topic::ENTRIES.iter().map(|entry| {
+    let configs = topic::all_entries().map(|entry| {
         let mut config =
             if entry.kind == KafkaKind::List { one_or_list(&scalar()) } else { scalar() };
         config["description"] = json!(entry.doc);

@@ -35,9 +35,6 @@ pub(crate) async fn allow(broker: &Broker, source: &Source) -> Result<(), Halt> 
     for Waiting { topic, ends } in &waiting {
         let [policy, lag_ms, tombstone_ms] =
             [0, 1, 2].map(|index| values[index].get(&*topic.topic.name));
-        let is_at_most = |theirs: Option<&String>, ours: i64| {
-            theirs.and_then(|ms| ms.parse::<i64>().ok()).is_some_and(|ms| ms <= ours)
-        };
         let removes_as_much = policy.is_some_and(|policy| policy.contains("compact"))
             && is_at_most(lag_ms, topic.config.compaction_lag_min_ms)
             && is_at_most(tombstone_ms, topic.config.tombstone_ms);
@@ -48,6 +45,15 @@ pub(crate) async fn allow(broker: &Broker, source: &Source) -> Result<(), Halt> 
         }
     }
     Ok(())
+}
+
+/// Compares a time of the source with the mirror's. Redpanda writes "for ever" as a negative number.
+fn is_at_most(theirs_ms: Option<&String>, ours_ms: i64) -> bool {
+    match theirs_ms.map(|ms| ms.parse::<i64>()) {
+        Some(Ok(ms)) if ms < 0 => ours_ms == i64::MAX,
+        Some(Ok(ms)) => ms <= ours_ms,
+        Some(Err(_)) | None => false,
+    }
 }
 
 fn waiting(broker: &Broker, link: &str) -> Vec<Waiting> {

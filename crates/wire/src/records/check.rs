@@ -25,6 +25,8 @@ pub struct Checked {
     pub timestamp: TimestampMs,
     /// An empty key counts as one.
     pub has_key: bool,
+    /// Its size after decompression, without its length field.
+    pub bytes: usize,
 }
 
 /// Checks every record of `batch`: its length, its offset and the lengths of its parts. Also checks
@@ -107,7 +109,7 @@ fn record(
     } else {
         TimestampMs(header.base_timestamp.0.saturating_add(delta))
     };
-    Ok(Checked { at, timestamp, has_key })
+    Ok(Checked { at, timestamp, has_key, bytes: length })
 }
 
 /// Bytes that are read once, from front to back. `None` means that they have ended or that reading

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{TopicConfig, check, entry, validation::is_about_schemas};
+use super::{
+    CLEANUP_POLICY, ConfigRefusal, DELETE_RETENTION, TopicConfig, check, entry,
+    is_only_of_redpanda, table::NEVER, validation::is_about_schemas,
+};
 
 /// How the names of configs begin that belong to a cluster, not to the records.
 const LOCAL: [&str; 8] =
@@ -17,7 +20,9 @@ pub const TIMESTAMP_DIFFERENCE: &str = "message.timestamp.difference.max.ms";
 
 /// Whether the link decides this config of a mirror.
 pub fn is_copied(name: &str) -> bool {
-    !LOCAL.iter().any(|start| name.starts_with(start)) && !is_about_schemas(name)
+    !LOCAL.iter().any(|start| name.starts_with(start))
+        && !is_about_schemas(name)
+        && !is_only_of_redpanda(name)
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -39,7 +44,10 @@ impl Copied {
         let defaults = TopicConfig::defaults(&crate::Config::default());
         let mut timestamp_limits = BTreeMap::new();
         let mut own_names = BTreeSet::new();
+        let mut has_names_of_redpanda = false;
         for (name, value, is_set) in theirs {
+            // Redpanda has a word for the empty policy. Left out, it would become `delete`.
+            let value = if name == CLEANUP_POLICY && value == "none" { "" } else { value };
             if is_set {
                 own_names.insert(name);
             }
@@ -49,6 +57,13 @@ impl Copied {
                 timestamp_limits.insert(name, limit_ms);
             }
             copied.is_of_walrus |= name.starts_with("walrus.");
+            has_names_of_redpanda |= name.starts_with("redpanda.");
+            // An inherited value counts too: a whole cluster can have Iceberg tables.
+            if is_only_of_redpanda(name)
+                && let Err(why @ ConfigRefusal::Unsupported { .. }) = check(name, value)
+            {
+                copied.refused.push(why.to_string());
+            }
             if is_set && is_about_schemas(name) {
                 copied.validation.insert(name.to_owned(), value.to_owned());
             }
@@ -60,6 +75,10 @@ impl Copied {
                     Err(why) => copied.refused.push(why.to_string()),
                 }
             }
+        }
+        if has_names_of_redpanda && !copied.is_of_walrus {
+            // A Redpanda that does not show this config never removes a tombstone.
+            copied.configs.entry(DELETE_RETENTION.to_owned()).or_insert_with(|| NEVER.to_owned());
         }
         if !copied.is_of_walrus {
             copied.add_timestamp_limits(&timestamp_limits);
@@ -102,7 +121,8 @@ fn is_copied_if_inherited(name: &str, value: &str, defaults: &TopicConfig) -> bo
     if config.is_kept() || name.starts_with("segment.") {
         return false;
     }
-    config.setting.is_some() || config.default(defaults) != value
+    // Nodes of an earlier version may not know a config that only some versions of Kafka have.
+    (config.setting.is_some() && !config.is_of_some_versions) || config.default(defaults) != value
 }
 
 #[cfg(test)]
@@ -113,6 +133,37 @@ mod tests {
     fn a_mirror_does_not_inherit_the_cleanup_policy_of_its_own_cluster() {
         let configs = Copied::of([("cleanup.policy", "delete", false)].into_iter()).configs;
         assert_eq!(configs["cleanup.policy"], "delete");
+        let configs = Copied::of([("cleanup.policy", "none", true)].into_iter()).configs;
+        assert_eq!(configs["cleanup.policy"], "");
+    }
+
+    #[test]
+    fn a_mirror_keeps_tombstones_as_long_as_redpanda_does() {
+        let redpanda = ("redpanda.remote.write", "false", false);
+        let walrus = ("walrus.rollover.leader", "keep", false);
+        let tombstones = |value| (DELETE_RETENTION, value, false);
+        for (source, theirs, expected) in [
+            ("Redpanda before 24.3", vec![redpanda], Some(NEVER)),
+            ("Redpanda", vec![redpanda, tombstones("-1")], Some(NEVER)),
+            ("Redpanda with a limit", vec![redpanda, tombstones("5")], Some("5")),
+            ("Walrus", vec![redpanda, walrus], None),
+        ] {
+            let configs = Copied::of(theirs.into_iter()).configs;
+            assert_eq!(configs.get(DELETE_RETENTION).map(String::as_str), expected, "{source}");
+        }
+    }
+
+    #[test]
+    fn redpandas_own_configs_stay_behind_and_a_lost_feature_is_named() {
+        let theirs = [
+            ("write.caching", "true", true),
+            ("redpanda.remote.write", "true", true),
+            ("redpanda.iceberg.mode", "key_value", false),
+        ];
+        let copied = Copied::of(theirs.into_iter());
+        assert!(!copied.configs.keys().any(|name| is_only_of_redpanda(name)));
+        let [sentence] = &copied.refused[..] else { panic!("{:?}", copied.refused) };
+        assert!(sentence.starts_with("redpanda.iceberg.mode=key_value is not supported"));
     }
 
     #[test]

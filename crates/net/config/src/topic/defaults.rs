@@ -1,9 +1,9 @@
-//! The settings that are the defaults of topic configs for cleanup, compaction, timestamps and
-//! tiering. Their valid values, their keys and Kafka's names come from the table of topic configs.
+//! The settings that are the defaults of topic configs for cleanup, compaction, timestamps, tiering
+//! and decompression. Their valid values, their keys and Kafka's names come from the table of topic configs.
 
 use serde_json::Value;
 
-use super::{CLEANUP_POLICY, Entry, Role, TopicConfig, entry, plain};
+use super::{CLEANUP_POLICY, Entry, MAX_DECOMPRESSED_BYTES, Role, TopicConfig, entry, plain};
 use crate::setting::{Conflict, Setting, Slot};
 
 /// A topic config whose default is a setting.
@@ -13,7 +13,7 @@ struct Declared {
     advice: &'static str,
 }
 
-const DECLARED: [Declared; 10] = [
+const DECLARED: [Declared; 11] = [
     Declared {
         config: CLEANUP_POLICY,
         about: "How old records are removed: by retention (delete), by compaction (compact), by \
@@ -41,6 +41,12 @@ const DECLARED: [Declared; 10] = [
         config: "max.compaction.lag.ms",
         about: "Age of a record at which its partition is compacted in any case, in milliseconds",
         advice: "The default is Kafka's: never. Lower it if old values must be gone by a deadline.",
+    },
+    Declared {
+        config: MAX_DECOMPRESSED_BYTES,
+        about: "Largest record in a compressed batch, in bytes after decompression",
+        advice: "The default is Kafka's: no limit. Lower it to protect consumers from records that \
+                 grow too large; leaders then decompress every batch.",
     },
     Declared {
         config: "message.timestamp.type",
@@ -189,6 +195,7 @@ mod tests {
             ("log.message.timestamp.type", "logappendtime", "LogAppendTime"),
             ("log.message.timestamp.before.max.ms", "5", "5"),
             ("log.message.timestamp.after.max.ms", "2h", "7200000"),
+            ("max.decompressed.message.bytes", "1MiB", "1048576"),
             ("log.local.retention.ms", "-1", "-1"),
             ("log.local.retention.bytes", "1KiB", "1024"),
         ] {

@@ -61,6 +61,9 @@ pub struct Entry {
     /// The values that nodes of the first feature level support, if those are fewer. For others
     /// such nodes would use their default.
     pub before: Option<Values>,
+    /// The value that is stored for any negative number, where Kafka or Redpanda accept one as "no
+    /// limit".
+    pub negative: Option<&'static str>,
 }
 
 impl Entry {
@@ -81,6 +84,7 @@ impl Entry {
             setting: None,
             is_of_some_versions: false,
             before: None,
+            negative: None,
         }
     }
 
@@ -94,6 +98,10 @@ impl Entry {
 
     pub(super) const fn before(self, values: Values) -> Self {
         Self { before: Some(values), ..self }
+    }
+
+    pub(super) const fn negative_means(self, value: &'static str) -> Self {
+        Self { negative: Some(value), ..self }
     }
 
     pub(super) const fn of_some_versions(self) -> Self {

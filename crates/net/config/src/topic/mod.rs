@@ -8,6 +8,7 @@ pub mod copied;
 mod defaults;
 mod entry;
 mod of_node;
+mod redpanda;
 mod table;
 mod tiering;
 pub mod validation;
@@ -23,13 +24,14 @@ use self::entry::Field;
 pub use self::{
     defaults::ConfigDefaults,
     entry::{Entry, Role},
+    redpanda::{OF_REDPANDA, is_only_of_redpanda},
     table::{
-        CLEANUP_POLICY, ENTRIES, LEADER_RACKS, ROLLOVER_LEADER, TAKES_LETTERS, entry,
-        entry_of_broker,
+        CLEANUP_POLICY, DELETE_RETENTION, ENTRIES, LEADER_RACKS, MAX_DECOMPRESSED_BYTES,
+        ROLLOVER_LEADER, TAKES_LETTERS, all_entries, entry, entry_of_broker,
     },
     values::{Values, list},
 };
-use crate::retention;
+use crate::{retention, topics::internal::InternalTopics};
 
 /// Who sets the timestamps of a batch (`message.timestamp.type`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,6 +88,8 @@ pub struct TopicConfig {
     pub segment_entries: i64,
     /// The largest batch that is accepted: at most [`limits::BATCH_BYTES_MAX`].
     pub batch_bytes_max: i64,
+    /// The largest record in a compressed batch; see [`Self::limits_decompressed_records`].
+    pub decompressed_bytes_max: i64,
     /// Who sets the timestamps of batches.
     pub timestamp_type: TimestampType,
     /// How far a producer's timestamp may be in the past.
@@ -102,6 +106,8 @@ pub struct TopicConfig {
     pub leader_racks: Option<Arc<[String]>>,
     pub key_validation: validation::Validation,
     pub value_validation: validation::Validation,
+    /// What internal topics inherit in place of these defaults.
+    pub internal: InternalTopics,
 }
 
 /// Why a config is rejected. Clients get this text.
@@ -145,6 +151,9 @@ pub enum ConfigRefusal {
 /// Kafka's `log.message.timestamp.after.max.ms`: one hour. Retention by time would not delete a
 /// segment with a timestamp in the far future.
 const TIMESTAMP_AFTER_MAX_MS: i64 = 3_600_000;
+
+/// Kafka's default and greatest value of [`MAX_DECOMPRESSED_BYTES`], which means no limit.
+const DECOMPRESSED_UNLIMITED: i64 = 2_147_483_639;
 
 /// The values of [`ROLLOVER_LEADER`].
 const POLICIES: [(&str, LeaderPolicy); 3] = [
@@ -192,6 +201,11 @@ impl Entry {
     /// # Errors
     /// [`ConfigRefusal`].
     pub fn check(&self, value: &str) -> Result<String, ConfigRefusal> {
+        if let Some(unlimited) = self.negative
+            && value.trim().parse::<i64>().is_ok_and(i64::is_negative)
+        {
+            return Ok(unlimited.to_owned());
+        }
         let Some(read) = self.values.read(value) else {
             let expected = match retention::ambiguity(self.name, value) {
                 Some(ambiguity) => format!("a clear unit: {ambiguity}"),
@@ -320,6 +334,7 @@ impl TopicConfig {
         segment_ms: 0,
         segment_entries: 0,
         batch_bytes_max: 0,
+        decompressed_bytes_max: DECOMPRESSED_UNLIMITED,
         timestamp_type: TimestampType::CreateTime,
         timestamp_before_max_ms: i64::MAX,
         timestamp_after_max_ms: TIMESTAMP_AFTER_MAX_MS,
@@ -329,6 +344,7 @@ impl TopicConfig {
         leader_racks: None,
         key_validation: validation::Validation::OFF,
         value_validation: validation::Validation::OFF,
+        internal: InternalTopics::UNSET,
     };
 
     /// These defaults with the configs of a topic, which passed [`check`] when they were set. For
@@ -348,6 +364,11 @@ impl TopicConfig {
         }
         config.reconcile(set);
         config
+    }
+
+    /// Whether the size of each record in a compressed batch must be checked.
+    pub const fn limits_decompressed_records(&self) -> bool {
+        self.decompressed_bytes_max < DECOMPRESSED_UNLIMITED
     }
 
     /// Applies the effects of configs on each other.

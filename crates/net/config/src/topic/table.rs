@@ -7,6 +7,7 @@ use walrus_types::limits;
 use super::{
     TopicConfig,
     entry::{Entry, Field, Role, WordField},
+    redpanda::OF_REDPANDA,
     validation::{LEVELS, REDPANDA_STRATEGIES, STRATEGIES},
     values::{
         Values::{self, Boolean, Fraction, Numbers, Replicas, Version, Word, Words},
@@ -59,12 +60,16 @@ pub const ROLLOVER_LEADER: &str = "walrus.rollover.leader";
 pub const CLEANUP_POLICY: &str = "cleanup.policy";
 /// The config that limits the size of a batch.
 pub(super) const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
+/// The config that limits the size of a record in a compressed batch.
+pub const MAX_DECOMPRESSED_BYTES: &str = "max.decompressed.message.bytes";
+/// The config that decides how long tombstones stay.
+pub const DELETE_RETENTION: &str = "delete.retention.ms";
 
 /// Kafka's default for "never".
-const NEVER: &str = "9223372036854775807";
+pub(super) const NEVER: &str = "9223372036854775807";
 const _: () = assert!(limits::BATCH_BYTES_MAX == 32 << 20, "the text of max.message.bytes says so");
 
-/// Every topic config, by name.
+/// The topic configs by name, except for [`OF_REDPANDA`].
 pub const ENTRIES: &[Entry] = &[
     Entry::new(
         CLEANUP_POLICY,
@@ -118,13 +123,15 @@ pub const ENTRIES: &[Entry] = &[
     }),
     strategy("confluent.value.subject.name.strategy", |c| &mut c.value_validation.strategy),
     Entry::new(
-        "delete.retention.ms",
+        DELETE_RETENTION,
         KafkaKind::Long,
         Numbers(&[from(0)]),
         number(|c| &mut c.tombstone_ms),
         "How long a tombstone stays after its first compaction. A consumer that takes longer to \
-         read the partition may miss that a key was deleted.",
+         read the partition may miss that a key was deleted. A negative value is stored as the \
+         greatest one, which keeps tombstones for ever.",
     )
+    .negative_means(NEVER)
     .broker("log.cleaner.delete.retention.ms")
     .setting("topics.delete-retention-ms"),
     Entry::new(
@@ -212,6 +219,17 @@ pub const ENTRIES: &[Entry] = &[
     )
     .broker("log.cleaner.max.compaction.lag.ms")
     .setting("topics.compaction-lag-ms-max"),
+    Entry::new(
+        MAX_DECOMPRESSED_BYTES,
+        KafkaKind::Int,
+        Numbers(&[(1, super::DECOMPRESSED_UNLIMITED)]),
+        number(|c| &mut c.decompressed_bytes_max),
+        "Largest record that is accepted in a compressed batch, in bytes after decompression. With \
+         a value below the default, the leader decompresses every batch to check it.",
+    )
+    .broker(MAX_DECOMPRESSED_BYTES)
+    .setting("topics.decompressed-bytes-max")
+    .of_some_versions(),
     Entry::new(
         MAX_MESSAGE_BYTES,
         KafkaKind::Int,
@@ -369,9 +387,10 @@ pub const ENTRIES: &[Entry] = &[
         KafkaKind::Long,
         Numbers(&[from(-1)]),
         number(|c| &mut c.retention_bytes),
-        "Maximum bytes that a partition keeps; the oldest segments are deleted first. -1: no \
-         limit. Has no effect without delete in cleanup.policy.",
+        "Maximum bytes that a partition keeps; the oldest segments are deleted first. -1 or less: \
+         no limit. Has no effect without delete in cleanup.policy.",
     )
+    .negative_means("-1")
     .broker("log.retention.bytes")
     .setting("topics.retention-bytes"),
     Entry::new(
@@ -415,8 +434,9 @@ pub const ENTRIES: &[Entry] = &[
         Numbers(&[from(1)]),
         number(|c| &mut c.segment_ms),
         "Age at which a segment is sealed and the next one opened, in milliseconds, counted from \
-         its first record.",
+         its first record. A negative value is stored as the greatest one, which means no limit.",
     )
+    .negative_means(NEVER)
     .broker("log.roll.ms")
     .setting("segments.age-ms-max"),
     Entry::new(
@@ -479,7 +499,15 @@ pub const ENTRIES: &[Entry] = &[
 
 /// Finds a topic config by its name.
 pub fn entry(name: &str) -> Option<&'static Entry> {
-    ENTRIES.binary_search_by(|entry| entry.name.cmp(name)).ok().map(|at| &ENTRIES[at])
+    match ENTRIES.binary_search_by(|entry| entry.name.cmp(name)) {
+        Ok(at) => Some(&ENTRIES[at]),
+        Err(_) => OF_REDPANDA.iter().find(|entry| entry.name == name),
+    }
+}
+
+/// Every config that a topic can have.
+pub fn all_entries() -> impl Iterator<Item = &'static Entry> {
+    ENTRIES.iter().chain(OF_REDPANDA)
 }
 
 /// Finds the topic config whose default is the broker config `name`.

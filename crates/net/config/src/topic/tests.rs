@@ -29,7 +29,8 @@ fn another(entry: &Entry) -> String {
         Values::Word(words) | Values::Words(words) => {
             words.iter().map(|word| (*word).to_owned()).collect()
         }
-        Values::Names => vec!["a,b".to_owned()],
+        Values::Rate => vec!["7".to_owned()],
+        Values::Names | Values::Text => vec!["a,b".to_owned()],
         Values::Replicas => vec!["0:1".to_owned()],
         Values::Version => vec!["2.8-IV1".to_owned()],
     };
@@ -38,7 +39,7 @@ fn another(entry: &Entry) -> String {
 
 #[test]
 fn each_config_is_applied_or_stored_or_refused() {
-    for entry in ENTRIES {
+    for entry in all_entries() {
         let value = another(entry);
         let set = set(&[(entry.name, &value)]);
         let config = any().with(&set);
@@ -210,4 +211,18 @@ fn redpandas_names_turn_the_same_validation_on() {
         assert_eq!(config.value_validation.record_prefix("t").as_deref(), expected);
     }
     assert!(!copied::is_copied("redpanda.value.schema.id.validation"));
+}
+
+#[test]
+fn a_negative_number_is_stored_as_no_limit_where_kafka_or_redpanda_accept_one() {
+    let never = Some("9223372036854775807");
+    for (name, given, stored) in [
+        ("delete.retention.ms", "-1", never),
+        ("segment.ms", " -5", never),
+        ("retention.bytes", "-2", Some("-1")),
+        ("segment.ms", "0", None),
+        ("retention.ms", "-2", None),
+    ] {
+        assert_eq!(check(name, given).ok().as_deref(), stored, "{name}={given}");
+    }
 }

@@ -86,7 +86,7 @@ pub fn is_about_schemas(name: &str) -> bool {
 
 /// Whether this is one of Redpanda's names, which nodes before feature level 4 would ignore.
 pub fn is_of_redpanda(name: &str) -> bool {
-    name.starts_with("redpanda.")
+    name.starts_with("redpanda.") && is_about_schemas(name)
 }
 
 #[cfg(test)]

@@ -10,6 +10,10 @@ pub enum Values {
     Numbers(&'static [(i64, i64)]),
     /// A number from 0 to 1.
     Fraction,
+    /// A number above 0 as Java writes it, such as `1.0E7`. It is rounded up to a whole one.
+    Rate,
+    /// Any text.
+    Text,
     /// `true` or `false`.
     Boolean,
     /// One of these words.
@@ -52,6 +56,12 @@ impl Values {
                 // With a decimal point, as Java writes it.
                 (0.0..=1.0).contains(&number).then(|| format!("{number:?}"))
             }
+            Self::Rate => {
+                let number: f64 = given.parse().ok()?;
+                let whole = format!("{:.0}", number.ceil()).parse().unwrap_or(i64::MAX);
+                (number > 0.0).then(|| whole.to_string())
+            }
+            Self::Text => Some(given.to_owned()),
             Self::Boolean => {
                 let given = given.to_ascii_lowercase();
                 matches!(&*given, "true" | "false").then_some(given)
@@ -96,6 +106,8 @@ impl Values {
                 format!("a whole number, {}", ranges.join(" or "))
             }
             Self::Fraction => "a number from 0 to 1".into(),
+            Self::Rate => "a number above 0".into(),
+            Self::Text => "any text".into(),
             Self::Boolean => "true or false".into(),
             Self::Word(words) => format!("one of {}", words.join(", ")),
             Self::Words(words) => {
@@ -141,6 +153,11 @@ mod tests {
             (Values::Fraction, "5e-1", Some("0.5")),
             (Values::Fraction, "1.1", None),
             (Values::Fraction, "NaN", None),
+            (Values::Rate, "1.0E7", Some("10000000")),
+            (Values::Rate, "0.5", Some("1")),
+            (Values::Rate, "1.7976931348623157E308", Some("9223372036854775807")),
+            (Values::Rate, "0", None),
+            (Values::Rate, "NaN", None),
             (Values::Boolean, " TRUE", Some("true")),
             (Values::Boolean, "False", Some("false")),
             (Values::Boolean, "yes", None),

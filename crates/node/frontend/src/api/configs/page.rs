@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 
 use walrus_config::{
     Config,
-    topic::{ENTRIES, Entry, Role, TopicConfig},
+    topic::{Entry, Role, TopicConfig, all_entries, is_only_of_redpanda},
 };
 
 use super::node_configs;
@@ -15,7 +15,7 @@ use walrus_testing::docs;
 
 fn rows(out: &mut String, defaults: &TopicConfig, of: impl Fn(&Entry) -> bool) {
     out.push_str("| Config | Values | Default | What it does |\n|---|---|---|---|\n");
-    for entry in ENTRIES.iter().filter(|entry| of(entry)) {
+    for entry in all_entries().filter(|entry| of(entry)) {
         let name = entry.name;
         let default = entry.default(defaults);
         let default = if default.is_empty() { "empty".into() } else { format!("`{default}`") };
@@ -29,9 +29,10 @@ fn rows(out: &mut String, defaults: &TopicConfig, of: impl Fn(&Entry) -> bool) {
 
 fn refused(out: &mut String) {
     out.push_str("| Config | Only value | Why, and what to do instead |\n|---|---|---|\n");
-    for entry in ENTRIES {
+    for entry in all_entries() {
         if let Role::Only(only, instead) = entry.role {
-            writeln!(out, "| `{}` | `{only}` | {instead} |", entry.name).unwrap();
+            let only = if only.is_empty() { "empty".into() } else { format!("`{only}`") };
+            writeln!(out, "| `{}` | {only} | {instead} |", entry.name).unwrap();
         }
     }
 }
@@ -47,13 +48,20 @@ fn of_nodes(out: &mut String) {
 #[test]
 fn the_docs_say_what_the_table_says() {
     let defaults = TopicConfig::defaults(&Config::default());
-    let mut tables = [const { String::new() }; 4];
-    let [works, kept, only, nodes] = &mut tables;
+    let mut tables = [const { String::new() }; 5];
+    let [works, kept, redpanda, only, nodes] = &mut tables;
     rows(works, &defaults, |entry| matches!(entry.role, Role::Works(_)));
-    rows(kept, &defaults, Entry::is_kept);
+    rows(kept, &defaults, |entry| entry.is_kept() && !is_only_of_redpanda(entry.name));
+    rows(redpanda, &defaults, |entry| entry.is_kept() && is_only_of_redpanda(entry.name));
     refused(only);
     of_nodes(nodes);
-    let names = ["configs that work", "configs without effect", "refused", "configs of brokers"];
+    let names = [
+        "configs that work",
+        "configs without effect",
+        "configs of redpanda",
+        "refused",
+        "configs of brokers",
+    ];
     assert!(tables[0].contains("max.message.bytes"));
     docs::check("topic-configs.md", &names.into_iter().zip(tables).collect::<Vec<_>>());
 }

@@ -1,13 +1,14 @@
 //! Checks a producer's batch: format, checksum, size, keys and timestamps.
 //!
 //! The records of uncompressed batches are checked one by one. Compressed batches are decompressed
-//! only if the topic requires keys; otherwise only their header is checked.
+//! only if the topic requires keys or limits the size of their records; otherwise only their header
+//! is checked.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use tokio::sync::Semaphore;
-use walrus_config::topic::{TimestampType, TopicConfig};
+use walrus_config::topic::{MAX_DECOMPRESSED_BYTES, TimestampType, TopicConfig};
 use walrus_host::{PerProcess, spawn_blocking};
 use walrus_types::{
     Offset, TimestampMs,
@@ -72,7 +73,7 @@ pub(super) async fn judge(
     config: &Arc<TopicConfig>,
     now: TimestampMs,
 ) -> Result<ValidBatch, Refusal> {
-    let inflates = config.cleanup.compact
+    let inflates = needs_records(config)
         && BatchHeader::parse_prefix(bytes).is_ok_and(|header| header.codec() != Ok(Codec::None));
     if !inflates {
         return check(bytes, version, config, now);
@@ -83,6 +84,11 @@ pub(super) async fn judge(
     let config = Arc::clone(config);
     let look = spawn_blocking(move || check(&bytes, version, &config, now));
     look.await.map_err(|panicked| failed(panicked.to_string()))?
+}
+
+/// Whether the header of a compressed batch is not enough for the checks of this topic.
+const fn needs_records(config: &TopicConfig) -> bool {
+    config.cleanup.compact || config.limits_decompressed_records()
 }
 
 fn check(
@@ -140,8 +146,8 @@ fn check(
     Ok(ValidBatch { header, newest })
 }
 
-/// Checks timestamps and keys: of each record, or of the header if the batch is compressed and
-/// needs no keys. Returns the greatest timestamp if records were checked.
+/// Checks the timestamp, the key and the size of each record, or only the header if that is enough.
+/// Returns the greatest timestamp if records were checked.
 fn check_each(
     bytes: &[u8],
     header: &BatchHeader,
@@ -151,7 +157,13 @@ fn check_each(
     let mut newest = TimestampMs::NONE;
     let mut keyless = Refused::default();
     let mut untimely = Refused::default();
+    let mut oversized = Refused::default();
+    let is_compressed = header.codec()? != Codec::None;
+    let bytes_max = usize::try_from(config.decompressed_bytes_max).unwrap_or(usize::MAX);
     let mut see = |record: Checked| {
+        if is_compressed && record.bytes > bytes_max {
+            oversized.push(record);
+        }
         newest = newest.max(record.timestamp);
         if config.cleanup.compact && !record.has_key {
             keyless.push(record);
@@ -160,11 +172,14 @@ fn check_each(
             untimely.push(record);
         }
     };
-    let looked_into = config.cleanup.compact || header.codec()? == Codec::None;
+    let looked_into = needs_records(config) || !is_compressed;
     if looked_into {
         check_records(bytes, limits::INFLATED_BYTES_MAX, see)?;
     } else {
-        see(Checked { at: 0, timestamp: header.max_timestamp, has_key: true });
+        see(Checked { at: 0, timestamp: header.max_timestamp, has_key: true, bytes: 0 });
+    }
+    if let Some(first) = oversized.first {
+        return Err(Refusal { records: oversized.places, ..size_refusal(first, bytes_max) });
     }
     if let Some(first) = untimely.first {
         let records = if looked_into { untimely.places } else { Vec::new() };
@@ -180,6 +195,15 @@ fn check_each(
         return Err(Refusal { records: keyless.places, ..refusal });
     }
     Ok(looked_into.then_some(newest))
+}
+
+fn size_refusal(record: Checked, bytes_max: usize) -> Refusal {
+    let why = format!(
+        "record {} of the batch has {} bytes after decompression, and {MAX_DECOMPRESSED_BYTES} of \
+         the topic is {bytes_max}: send smaller records, or raise that config",
+        record.at, record.bytes
+    );
+    Refusal::new(ResponseError::InvalidRecord, why).decided_by(&[MAX_DECOMPRESSED_BYTES])
 }
 
 /// Invalid records of a batch.

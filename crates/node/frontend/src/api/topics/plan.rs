@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_broker::partition::AppendFailure;
 use walrus_config::topic as topic_config;
-use walrus_metadata::{Feature, Metadata, NodeState};
+use walrus_metadata::{Feature, Metadata};
 use walrus_types::{
     NodeId,
     limits::{PARTITIONS_MAX, TOPIC_PARTITIONS_MAX},
@@ -177,10 +177,7 @@ pub(super) fn alive(metadata: &Metadata) -> impl Iterator<Item = NodeId> {
     metadata
         .nodes()
         .iter()
-        .filter(|(_, node)| match node.state {
-            NodeState::Active | NodeState::Draining => true,
-            NodeState::Fenced | NodeState::Removed => false,
-        })
+        .filter(|(_, node)| node.state.serves() && !node.is_controller_only())
         .map(|(id, _)| *id)
 }
 
@@ -261,6 +258,8 @@ pub(crate) fn check_config(
     if topic_config::needs_upgraded_nodes(name, &value) && !is_upgraded
         || lacks_schemas
         || lacks_other_names
+        || name == topic_config::MAX_DECOMPRESSED_BYTES
+            && !metadata.features().allows(Feature::TopicSafeguards)
         || name == topic_config::LEADER_RACKS && !metadata.features().allows(Feature::Pins)
         || name == topic_config::TAKES_LETTERS && !metadata.features().allows(Feature::Queues)
     {

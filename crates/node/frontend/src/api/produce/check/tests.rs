@@ -199,3 +199,15 @@ fn the_header_has_the_greatest_timestamp_or_the_broker_s() {
         assert_eq!(header.is_log_append_time(), stamped);
     }
 }
+
+#[test]
+fn only_a_record_in_a_compressed_batch_is_held_to_the_limit_for_decompression() {
+    let large = NewRecord { value: Some(&[0; 1_000]), ..at(NOW.0) };
+    let plain = build_batch(&[at(NOW.0), large]);
+    let limited = |decompressed_bytes_max| TopicConfig { decompressed_bytes_max, ..any() };
+    // The fields around the value take 7 bytes.
+    assert!(check(&zstd(&plain), ZSTD, &limited(1_007), NOW).is_ok());
+    assert!(check(&plain, ZSTD, &limited(1_006), NOW).is_ok());
+    let refusal = check(&zstd(&plain), ZSTD, &limited(1_006), NOW).unwrap_err();
+    assert_eq!((refusal.code, refusal.records), (ResponseError::InvalidRecord, vec![1]));
+}
