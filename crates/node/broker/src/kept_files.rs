@@ -26,7 +26,7 @@ pub fn needed(broker: &Broker) -> Vec<LeftFile> {
 /// A file that may have other batches goes to the quarantine instead, as do those of a disk that
 /// drains. All others stay where the next start finds them.
 pub(crate) fn settle(broker: &Broker) {
-    for Member { path: disk, store, drains } in broker.store.members() {
+    for Member { path: disk, store, drains, .. } in broker.store.members() {
         for file in store.left_files() {
             let metadata = broker.metadata();
             let is_unneeded = |id: &SegmentId| {

@@ -40,6 +40,8 @@ pub struct Member {
     pub store: Store,
     /// It gets new segments only if no other disk has room.
     pub drains: bool,
+    /// It gets new segments as rarely as a disk that drains, but keeps those that it has.
+    pub is_cordoned: bool,
 }
 
 /// Why a segment must not be taken for empty, although no disk has it.
@@ -67,7 +69,7 @@ impl Stores {
     /// A node with one disk.
     #[must_use]
     pub fn new(path: PathBuf, store: Store) -> Self {
-        let members = vec![Member { path, store, drains: false }];
+        let members = vec![Member { path, store, drains: false, is_cordoned: false }];
         let (lost, maybe_short, removed) = Default::default();
         Self(Arc::new(RwLock::new(State { members, hidden: None, lost, maybe_short, removed })))
     }
@@ -87,7 +89,7 @@ impl Stores {
         let mut state = self.0.write();
         store.set_direct_writes(first.shared().direct.mode());
         store.set_internal_topics(first.shared().internal.read().iter().copied());
-        state.members.push(Member { path, store, drains: false });
+        state.members.push(Member { path, store, drains: false, is_cordoned: false });
         Ok(())
     }
 
@@ -116,6 +118,17 @@ impl Stores {
     pub fn set_drains(&self, path: &Path, drains: bool) {
         for member in self.0.write().members.iter_mut().filter(|member| member.path == path) {
             member.drains = drains;
+        }
+    }
+
+    /// Cordons these disks and no others. If that would leave no disk for new segments, none is
+    /// cordoned, so that a drain can still end.
+    pub fn cordon(&self, paths: &[PathBuf]) {
+        let members = &mut self.0.write().members;
+        let leaves_one =
+            members.iter().any(|member| !member.drains && !paths.contains(&member.path));
+        for member in members {
+            member.is_cordoned = leaves_one && paths.contains(&member.path);
         }
     }
 
@@ -237,7 +250,7 @@ impl Member {
     fn candidate(&self) -> Candidate {
         let shared = self.store.shared();
         Candidate {
-            drains: self.drains,
+            drains: self.drains || self.is_cordoned,
             room_bytes: shared.reserve.room(),
             waits: shared
                 .wal

@@ -12,10 +12,14 @@ pub const THREADS_CONFIG: &str = "log.cleaner.threads";
 /// Kafka's dynamic broker config for the memory that holds keys.
 pub const MEMORY_CONFIG: &str = "log.cleaner.dedupe.buffer.size";
 
+/// At a lower rate, the pause after one read would outlast a change of the rate by minutes.
+const BYTES_PER_SECOND_MIN: u64 = 64 << 10;
+
 /// The config of this node, or else that of all nodes, or else the node's setting.
 pub(super) fn bytes_per_second(metadata: &Metadata, me: NodeId, setting_mib: u32) -> u64 {
     let set = metadata.node_config(me, RATE_CONFIG);
-    set.and_then(|rate| rate.parse().ok()).unwrap_or(u64::from(setting_mib) << 20)
+    let rate = set.and_then(|rate| rate.parse().ok()).unwrap_or(u64::from(setting_mib) << 20);
+    rate.max(BYTES_PER_SECOND_MIN)
 }
 
 /// As [`bytes_per_second`], within the range of `compaction.threads`.
@@ -58,9 +62,9 @@ mod tests {
         let mut metadata = cluster(2, 0);
         for (resource, value, expected) in [
             (ConfigResource::Node(NodeId(2)), Some("5"), 1 << 20),
-            (ConfigResource::Cluster, Some("7"), 7),
-            (ConfigResource::Node(NodeId(1)), Some("9"), 9),
-            (ConfigResource::Node(NodeId(1)), None, 7),
+            (ConfigResource::Cluster, Some("700000"), 700_000),
+            (ConfigResource::Node(NodeId(1)), Some("9"), BYTES_PER_SECOND_MIN),
+            (ConfigResource::Node(NodeId(1)), None, 700_000),
         ] {
             let changes = vec![(RATE_CONFIG.to_owned(), value.map(str::to_owned))];
             apply(&mut metadata, &Command::SetConfigs(vec![SetConfigs { resource, changes }]));

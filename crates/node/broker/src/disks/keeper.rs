@@ -16,7 +16,7 @@ use walrus_storage::{
 };
 use walrus_types::{NodeId, ReplicaId, SegmentId};
 
-use super::lost::link;
+use super::{cordoned, lost::link};
 use crate::{
     Broker,
     deletion::{Occasion, is_upcoming},
@@ -67,6 +67,7 @@ async fn keep_open(broker: &Arc<Broker>) {
         let mib = broker.settings().config.storage.background_mib_per_second_min;
         broker.store.each().for_each(|store| store.set_background_rate_min(u64::from(mib) << 20));
         if broker.store.first().segment_count().is_some() {
+            broker.store.cordon(&cordoned(&broker.metadata(), broker.identity.node));
             let applied = Some(broker.metadata().applied());
             let of = Arc::clone(broker);
             if std::mem::replace(&mut seen, applied) != applied {

@@ -8,6 +8,7 @@
 //! `lost.rs` gives up its replicas.
 
 mod change;
+mod cordon;
 pub mod keeper;
 pub mod list;
 mod lost;
@@ -34,6 +35,7 @@ use walrus_storage::{
 
 use self::list::List;
 pub use self::{
+    cordon::{CORDON_CONFIG, cordoned},
     lost::{only_here, only_replicas},
     open::{device, store_settings},
 };

@@ -19,7 +19,7 @@ use walrus_wire::kafka_protocol::{
 use super::{
     Resource,
     change::{self, Operation},
-    loggers, permit, resource, this_node, topic,
+    cordon, loggers, permit, resource, this_node, topic,
 };
 use crate::{
     Frontend, access::Access, api::Head, client_metrics::subscriptions, codes::Refusal,
@@ -170,6 +170,9 @@ pub(crate) fn command(
         }
     };
     let changes = plan(&set_now(metadata, resource), rules)?;
+    if let change::Rules::Node(_, _, node) = rules {
+        cordon::check(frontend, node, &changes)?;
+    }
     Ok(Command::SetConfigs(vec![SetConfigs { resource, changes }]))
 }
 

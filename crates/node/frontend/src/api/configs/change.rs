@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use walrus_broker::disks::CORDON_CONFIG;
 use walrus_config::{
     Config, ConfigError, KafkaKind, Problem,
     dynamic::{self, Overrides},
@@ -73,7 +74,6 @@ impl Rules<'_> {
                     return Err(Refusal::new(ResponseError::PolicyViolation, why));
                 }
                 subscriptions::check(name, value)
-                    .map_err(|why| Refusal::new(ResponseError::InvalidConfig, why))
             }
         }
     }
@@ -109,6 +109,8 @@ impl Rules<'_> {
 
     /// The current entries of a list.
     fn words(self, set: &Set, name: &str) -> Result<Vec<String>, Refusal> {
+        let own_words =
+            || list(set.get(name).map_or("", String::as_str)).map(str::to_owned).collect();
         match (self, entry(name)) {
             (Self::Topic(_, defaults), Some(entry)) if entry.kind == KafkaKind::List => {
                 Ok(list(&entry.value(set, defaults)).map(str::to_owned).collect())
@@ -119,9 +121,8 @@ impl Rules<'_> {
                 Ok(list(&policy).map(str::to_owned).collect())
             }
             (Self::Topic(..), None) => Err(Refusal::from(&ConfigRefusal::Unknown(name.into()))),
-            (Self::ClientMetrics(..), _) if name != subscriptions::INTERVAL => {
-                Ok(list(set.get(name).map_or("", String::as_str)).map(str::to_owned).collect())
-            }
+            (Self::ClientMetrics(..), _) if name != subscriptions::INTERVAL => Ok(own_words()),
+            (Self::Node(..), _) if name == CORDON_CONFIG => Ok(own_words()),
             (Self::Topic(..), Some(_))
             | (Self::Node(..) | Self::Group(..) | Self::ClientMetrics(..), _) => Err(Refusal::new(
                 ResponseError::InvalidConfig,

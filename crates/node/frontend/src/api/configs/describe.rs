@@ -16,7 +16,7 @@ use walrus_wire::kafka_protocol::{
 };
 
 use super::{
-    Resource, loggers, permit, resource,
+    Resource, derived, loggers, permit, resource,
     show::{self, ConfigView, Synonym},
     site, this_node, topic,
 };
@@ -82,7 +82,9 @@ fn shown(
             this_node(frontend, *id)?;
             let overrides = Overrides::of(&metadata, *id);
             let started = frontend.broker.config.under(&overrides.clone().only_static()).config;
-            Ok(show::of_node(&started, &overrides.node, &overrides.cluster))
+            let mut shown = show::of_node(&started, &overrides.node, &overrides.cluster);
+            derived::add(&mut shown, &frontend.broker.settings().config, &metadata);
+            Ok(shown)
         }
         Resource::Loggers(id) => {
             this_node(frontend, *id)?;

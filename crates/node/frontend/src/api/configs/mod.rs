@@ -7,6 +7,8 @@
 
 mod alter;
 pub(crate) mod change;
+mod cordon;
+mod derived;
 mod describe;
 mod loggers;
 pub(crate) mod node_configs;

@@ -4,7 +4,9 @@
 //! that are dynamic settings are stored under the key of the setting. The broker's defaults of other
 //! topic configs follow the table of topic configs.
 
-use walrus_broker::{backup::UPLOAD_RATE_CONFIG, compaction, controller::repair::RATE_CONFIGS};
+use walrus_broker::{
+    backup::UPLOAD_RATE_CONFIG, compaction, controller::repair::RATE_CONFIGS, disks::CORDON_CONFIG,
+};
 use walrus_config::{
     KafkaKind, dynamic,
     topic::{ENTRIES, Entry, TopicConfig, Values, entry_of_broker},
@@ -50,6 +52,14 @@ const fn kept_entry(
 /// The broker configs that are kept in the metadata, by name.
 const KEPT: &[NodeEntry] = &[
     kept_entry("background.threads", KafkaKind::Int, AT_LEAST_ONE, Some("10"), THREADS),
+    kept_entry(
+        CORDON_CONFIG,
+        KafkaKind::List,
+        Values::Names,
+        Some(""),
+        "Disks of one broker that get no new segments, and keep those that they have. At least one \
+         disk must remain",
+    ),
     kept_entry(RATE_CONFIGS[0], KafkaKind::Long, BYTES_PER_SECOND, None, COPYING),
     kept_entry(RATE_CONFIGS[1], KafkaKind::Long, BYTES_PER_SECOND, None, COPYING),
     kept_entry(
@@ -82,10 +92,10 @@ const KEPT: &[NodeEntry] = &[
     ),
     kept_entry(
         compaction::RATE_CONFIG,
-        KafkaKind::Long,
-        Values::Numbers(&[(1 << 20, i64::MAX)]),
+        KafkaKind::Double,
+        Values::Rate,
         None,
-        "Bytes per second that compaction reads and writes, in place of compaction.mib-per-second. It also applies to a run in progress",
+        "Bytes per second that compaction reads and writes, in place of compaction.mib-per-second, and at least 64 KiB. It also applies to a run in progress",
     ),
     kept_entry(
         compaction::THREADS_CONFIG,
@@ -152,7 +162,6 @@ const KEPT: &[NodeEntry] = &[
 
 /// Dynamic broker configs of Kafka that are rejected: how their names begin, and what to do instead.
 const REJECTED: &[(&str, &str)] = &[
-    ("cordoned.log.dirs", "use walrusctl disk drain"),
     ("listener.", "set the section listeners in the node's file, and restart it"),
     ("metric.reporters", "scrape /metrics of the admin port"),
     ("remote.log.manager.fetch.max.bytes.per.second", "give the consumers a quota"),
@@ -223,7 +232,11 @@ pub(super) fn feature(name: &str, is_for_one_node: bool) -> Option<Feature> {
     if dynamic::reach(name).is_some() {
         return Some(dynamic::feature(name, is_for_one_node));
     }
-    (name == UPLOAD_RATE_CONFIG).then_some(Feature::FurtherSettings)
+    match name {
+        UPLOAD_RATE_CONFIG => Some(Feature::FurtherSettings),
+        CORDON_CONFIG => Some(Feature::TopicSafeguards),
+        _ => None,
+    }
 }
 
 /// A broker config that is not a setting of the node.
@@ -273,6 +286,8 @@ mod tests {
         use ResponseError::{InvalidConfig, InvalidRequest};
         for (name, value, expected) in [
             ("leader.replication.throttled.rate", " 1000000 ", Ok("1000000")),
+            ("log.cleaner.io.max.bytes.per.second", "1.0E7", Ok("10000000")),
+            ("log.cleaner.io.max.bytes.per.second", "100000", Ok("100000")),
             ("num.io.threads", "16", Ok("16")),
             ("num.io.threads", "0", Err((InvalidConfig, "1 to 2147483647"))),
             ("log.flush.interval.messages", "1000", Ok("1000")),

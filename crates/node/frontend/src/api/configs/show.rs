@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use walrus_broker::topic_config;
 use walrus_config::{
     Config, KafkaEntry, KafkaKind, Source as ConfigSource, group,
-    topic::{ENTRIES, Entry, TopicConfig},
+    topic::{Entry, TopicConfig, all_entries},
 };
 use walrus_groups::GroupLimits;
 use walrus_metadata::{
@@ -96,13 +96,6 @@ pub(crate) struct Synonym {
 /// Broker configs with a fixed value, which tools look for.
 const FIXED: &[(&str, KafkaKind, &str, &str)] = &[
     (
-        "authorizer.class.name",
-        KafkaKind::String,
-        "",
-        "Not used: the setting security.rules decides whether ACLs apply",
-    ),
-    ("delete.topic.enable", KafkaKind::Boolean, "true", "Topics can be deleted"),
-    (
         "inter.broker.protocol.version",
         KafkaKind::String,
         "4.3-IV0",
@@ -190,9 +183,8 @@ fn topic_entries(
     given_defaults: impl Fn(&Entry) -> Vec<(String, Source)>,
 ) -> Vec<ConfigView> {
     let Levels { set, node, built_in } = levels;
-    let entries = ENTRIES.iter();
     let entries =
-        entries.filter(|entry| !entry.is_of_some_versions || set.contains_key(entry.name));
+        all_entries().filter(|entry| !entry.is_of_some_versions || set.contains_key(entry.name));
     let entries = entries.map(|entry| {
         let broker_name = entry.broker.unwrap_or(entry.name);
         let synonym = |name, value, source| Synonym { name, value: Some(value), source };
@@ -339,7 +331,7 @@ pub(super) fn document(name: &'static str, json: String) -> ConfigView {
     }
 }
 
-fn fixed_entry(
+pub(super) fn fixed_entry(
     name: &'static str,
     kind: KafkaKind,
     value: String,
@@ -359,6 +351,8 @@ fn fixed_entry(
 
 #[cfg(test)]
 mod tests {
+    use walrus_config::topic::ENTRIES;
+
     use super::*;
 
     fn shown(set: &[(&str, &str)], settings: &[&str]) -> BTreeMap<&'static str, ConfigView> {

@@ -34,7 +34,7 @@ use crate::{
 };
 
 /// Most partitions on a page, whatever the client requests: Kafka's default.
-const PAGE_MAX: usize = 2_000;
+pub(crate) const PAGE_MAX: usize = 2_000;
 
 /// Returns one page.
 pub(crate) fn begin(
