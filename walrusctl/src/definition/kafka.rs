@@ -25,34 +25,57 @@ pub(crate) async fn definition(kafka: &Kafka) -> Result<Definition, Error> {
         let configs = configs.remove(&topic.name).unwrap_or_default();
         add_topic(topic, configs, &mut definition);
     }
-    add_access(kafka, &mut definition).await?;
+    let mut warnings = Vec::new();
+    add_access(kafka, &mut definition, &mut warnings).await?;
+    definition.left_out.extend(warnings);
     let unreadable = "passwords, group configs, and topics that this user may not describe";
     definition.left_out.push(unreadable.to_owned());
     Ok(definition)
 }
 
 /// Adds ACLs, quotas and users. After an error, `definition` has those that were read before it.
-pub(crate) async fn add_access(kafka: &Kafka, definition: &mut Definition) -> Result<(), Error> {
+/// `warnings` gets a sentence for each principal that may be allowed more here.
+pub(crate) async fn add_access(
+    kafka: &Kafka,
+    definition: &mut Definition,
+    warnings: &mut Vec<String>,
+) -> Result<(), Error> {
     let acls = match kafka.acls().await {
         // A cluster without an authorizer has no ACLs.
         Err(why) if why.code() == Some(ResponseError::SecurityDisabled) => Vec::new(),
         other => other?,
     };
-    add_acls(acls, definition);
-    for quota in kafka.quotas().await? {
+    warnings.extend(add_acls(acls, definition));
+    for quota in if_shown("quotas", kafka.quotas().await, definition)? {
         add_quota(&quota, definition);
     }
     definition.quotas.sort_by(|left, right| left.entity.cmp(&right.entity));
-    for name in kafka.users().await? {
+    for name in if_shown("users", kafka.users().await, definition)? {
         definition.users.insert(name, UserDefinition { role: None, has_password: true });
     }
     Ok(())
 }
 
-fn add_acls(acls: Vec<Rule>, definition: &mut Definition) {
-    let (rules, left_out) = access::rules_of_kafka(acls);
-    definition.acls.extend(rules.iter().map(access::shown_rule));
-    definition.left_out.extend(left_out);
+/// A source that lacks the request for quotas or users, as older versions of Redpanda do, can still
+/// have its ACLs copied.
+fn if_shown<T: Default>(
+    what: &str,
+    response: Result<T, Error>,
+    definition: &mut Definition,
+) -> Result<T, Error> {
+    if let Err(Error::Version { api, .. }) = &response {
+        definition.left_out.push(format!("{what}, because the source does not support {api}"));
+        return Ok(T::default());
+    }
+    response
+}
+
+/// Returns the warnings.
+fn add_acls(acls: Vec<Rule>, definition: &mut Definition) -> Vec<String> {
+    let copied = access::rules_of_kafka(acls);
+    definition.acls.extend(copied.rules.iter().map(access::shown_rule));
+    definition.left_out.extend(copied.left_out);
+    copied.warnings
 }
 
 fn add_quota(quota: &Quota, definition: &mut Definition) {
@@ -180,8 +203,14 @@ mod tests {
             ("allow", "b", "read"),
         ];
         let mut definition = Definition::default();
-        add_acls(acls.map(rule).into(), &mut definition);
+        assert!(add_acls(acls.map(rule).into(), &mut definition).is_empty());
         assert_eq!(definition.acls, [rule(("allow", "b", "read"))].into());
         assert_eq!(definition.left_out.len(), 3);
+
+        // The members of a role are not known, so only a warning is possible.
+        for (permission, warnings) in [("deny", 1), ("allow", 0)] {
+            let acl = Rule { principal: "RedpandaRole:a".into(), ..rule((permission, "", "read")) };
+            assert_eq!(add_acls(vec![acl], &mut definition).len(), warnings, "{permission}");
+        }
     }
 }

@@ -51,6 +51,8 @@ pub struct Following {
     pub quotas: Vec<SetQuotas>,
     /// A sentence for each difference that stays.
     pub left_out: Vec<String>,
+    /// A sentence for each difference that may allow somebody more than the source does.
+    pub warnings: Vec<String>,
 }
 
 impl Copied {

@@ -258,6 +258,9 @@ pub struct EditPlan {
     pub changes: Vec<String>,
     /// What happens to records and clients, one sentence each.
     pub effects: Vec<String>,
+    /// What the operator should weigh before confirming, one sentence each.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// What could not be found out. The effects may be greater by that.
     pub unknown: Vec<String>,
     /// Why nothing can be carried out.

@@ -234,6 +234,9 @@ pub struct LinkPlan {
     pub changes: Vec<String>,
     /// What happens to records and clients, one sentence each.
     pub effects: Vec<String>,
+    /// What the operator should weigh before confirming, one sentence each.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// Nothing is changed while there are any.
     pub waits_for: Vec<String>,
     pub is_done: bool,

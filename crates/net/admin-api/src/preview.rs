@@ -98,7 +98,7 @@ impl Preview {
         Self {
             changes,
             effects: plan.effects.clone(),
-            warnings: Vec::new(),
+            warnings: plan.warnings.clone(),
             unknowns: plan.unknown.clone(),
             refusals: plan.refusals.clone(),
             danger: plan.danger,
@@ -112,10 +112,11 @@ impl Preview {
             }
             _ => Danger::Moderate,
         };
+        let waits = plan.waits_for.iter().map(|what| format!("it has to wait: {what}"));
         Self {
             changes: plan.changes.clone(),
             effects: plan.effects.clone(),
-            warnings: plan.waits_for.iter().map(|what| format!("it has to wait: {what}")).collect(),
+            warnings: waits.chain(plan.warnings.clone()).collect(),
             ..Self::empty(danger)
         }
     }

@@ -50,11 +50,22 @@ pub fn storable_rule(given: Rule) -> Result<walrus_security::Rule, String> {
     Ok(rule)
 }
 
-/// Those ACLs of a Kafka cluster that can be copied, and a sentence for each of the others.
+/// The ACLs of another broker, as far as they can be copied.
+#[derive(Debug, Default)]
+pub struct CopiedRules {
+    pub rules: BTreeSet<walrus_security::Rule>,
+    /// A sentence for each of the other ACLs.
+    pub left_out: Vec<String>,
+    /// A sentence for each role or group whose members may be allowed more here than there.
+    pub warnings: Vec<String>,
+}
+
+/// Chooses the ACLs of a Kafka cluster that can be copied.
 ///
 /// If a denial has to be left out, so are the permissions of its principal. Otherwise that user
-/// would be allowed more here than in Kafka.
-pub fn rules_of_kafka(acls: Vec<Rule>) -> (BTreeSet<walrus_security::Rule>, Vec<String>) {
+/// would be allowed more here than in Kafka. This does not help with a role or a group, because
+/// Kafka's protocol does not show its members.
+pub fn rules_of_kafka(acls: Vec<Rule>) -> CopiedRules {
     let mut with_lost_denial = BTreeSet::new();
     for acl in &acls {
         if acl.permission != "allow" && storable_rule(acl.clone()).is_err() {
@@ -81,7 +92,14 @@ pub fn rules_of_kafka(acls: Vec<Rule>) -> (BTreeSet<walrus_security::Rule>, Vec<
             )),
         }
     }
-    (rules, left_out)
+    let of_several = with_lost_denial.iter().filter(|principal| !principal.starts_with("User:"));
+    let warnings = of_several.map(|principal| {
+        format!(
+            "the denials for {principal} are not copied, so its members may be allowed more here \
+             than at the source: deny the same to each of them with walrusctl acl deny"
+        )
+    });
+    CopiedRules { rules, left_out, warnings: warnings.collect() }
 }
 
 /// Whether a user can match both principals.

@@ -23,11 +23,13 @@ use crate::{
 const CHANGES_MAX: usize = CHANGES_PER_COMMAND_MAX / 4;
 
 /// The access of a source.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Read {
     pub access: Access,
     /// A sentence for each ACL or quota that Walrus cannot express.
     pub left_out: Vec<String>,
+    /// See [`Following::warnings`].
+    pub warnings: Vec<String>,
 }
 
 /// Makes a standby follow its source. Returns a sentence for each difference that stays.
@@ -41,7 +43,7 @@ pub async fn copy(links: &Links, source: &Source) -> Result<Vec<String>, Halt> {
     let broker = &links.broker;
     let following = plan(broker, source).await?;
     let removed = listed(following.removals(), "");
-    let Following { security, quotas, left_out } = following;
+    let Following { security, quotas, left_out, .. } = following;
     let of_security = security.iter().flat_map(|step| step.chunks(CHANGES_MAX));
     let of_security = of_security.map(|changes| Command::ChangeSecurity(changes.to_vec()));
     let of_quotas = quotas.chunks(CHANGES_MAX).map(|sets| Command::SetQuotas(sets.to_vec()));
@@ -69,16 +71,17 @@ pub async fn plan(broker: &Broker, source: &Source) -> Result<Following, Halt> {
     let super_users = &broker.settings().config.security.super_users;
     let mut following = Access::of(&broker.metadata()).follow(&theirs.access, copied, super_users);
     following.left_out.splice(..0, theirs.left_out);
+    following.warnings = theirs.warnings;
     Ok(following)
 }
 
 /// Reads the `document` of a Walrus cluster. Of any other source it reads the `wanted` parts.
 pub async fn read(contact: &Contact, document: Document, wanted: Copied) -> Result<Read, Halt> {
     if let Some(access) = contact.document(document).await? {
-        return Ok(Read { access, left_out: Vec::new() });
+        return Ok(Read { access, ..Read::default() });
     }
     let access = Access { is_from_kafka: true, ..Access::default() };
-    let mut read = Read { access, left_out: Vec::new() };
+    let mut read = Read { access, ..Read::default() };
     if wanted.acls {
         let acls = match contact.client.acls().await {
             // Its clients may do everything, so an empty list would be the wrong copy.
@@ -87,7 +90,10 @@ pub async fn read(contact: &Contact, document: Document, wanted: Copied) -> Resu
             }
             other => other?,
         };
-        (read.access.rules, read.left_out) = rules_of_kafka(acls);
+        let copied = rules_of_kafka(acls);
+        read.access.rules = copied.rules;
+        read.left_out = copied.left_out;
+        read.warnings = copied.warnings;
         let why = "ACLs for subjects, including denials, which Kafka's protocol does not show";
         read.left_out.push(why.to_owned());
     }

@@ -13,6 +13,7 @@ use super::{find, source};
 use crate::{
     cli::{Consent, SourceLogin},
     cmd::edit,
+    consent::Prompt,
     definition::kafka,
     failure::Failure,
     out::Console,
@@ -31,7 +32,8 @@ pub(super) async fn run(
     let link = find::link(client, link).await?;
     let source = source::of_link(&link, login).await?;
     let mut at_source = Definition::default();
-    kafka::add_access(&source, &mut at_source).await?;
+    let mut warnings = Vec::new();
+    kafka::add_access(&source, &mut at_source, &mut warnings).await?;
     let Definition { mut acls, quotas, users, mut left_out, .. } = at_source;
     match of_subjects(&source).await? {
         Some(rules) => acls.extend(rules),
@@ -72,7 +74,9 @@ pub(super) async fn run(
     for what in &left_out {
         console.note(format_args!("not copied: {}", printable(what)));
     }
-    edit::run(client, console, edits, consent).await
+    let mut plan = edit::plan(client, edits).await?;
+    plan.warnings.extend(warnings.iter().map(|warning| printable(warning).to_string()));
+    edit::carry_out(client, console, &plan, consent, Prompt::default()).await
 }
 
 /// The ACLs for subjects, if the source is a Walrus that shows them.

@@ -74,6 +74,7 @@ impl Draft {
             edits: Vec::new(),
             changes: Vec::new(),
             effects: Vec::new(),
+            warnings: Vec::new(),
             unknown: Vec::new(),
             refusals: Vec::new(),
             danger: Danger::Low,
@@ -376,6 +377,9 @@ impl Draft {
         let known = self.topic(topic)?.id;
         if *id.get_or_insert_with(|| known.to_string()) != known.to_string() {
             return Err(ApiError::new(Code::Changed, "the topic was created again since the plan"));
+        }
+        if !self.settings.config.topics.deletion {
+            return Err(refusal(walrus_config::dynamic::DELETION_IS_OFF));
         }
         self.propose(Command::DeleteTopics(vec![known]))?;
         Ok(vec![format!("delete topic {topic}")])

@@ -19,7 +19,7 @@ impl Planner<'_> {
             return self.describe_overwriting(source).await;
         }
         // The permission to read it must not be found missing in the middle of a switch.
-        access::plan(broker, source).await?;
+        self.plan.warnings.extend(access::plan(broker, source).await?.warnings);
         let until = match (sites.settled(), sites.first_role()) {
             (Some(_), _) => "this cluster is the active site until you demote it",
             (None, Some(_)) => {
@@ -40,6 +40,7 @@ impl Planner<'_> {
             source.settings.access,
             count(changes, "change"),
         ));
+        self.plan.warnings.extend(following.warnings.iter().cloned());
         let removals = following.removals().map(|what| format!("it removes {what}"));
         let left_out = following.left_out.iter().map(|what| format!("it leaves out {what}"));
         let mut sentences = removals.chain(left_out);

@@ -124,7 +124,8 @@ pub(super) fn on_topic(topic: &Topic, configs: &[Config], formats: Formats) -> V
     if topic.name == "_schemas" {
         advice.push(Advice::changes(
             "a schema registry writes it",
-            "copy its schemas with --registry URL; or promote it, and point the registry at Walrus",
+            "leave it out, and copy its schemas with link create --registry URL; or promote it, if \
+             a separate registry is to use it in Walrus",
         ));
     }
     advice
@@ -187,6 +188,21 @@ fn on_timestamps(configs: &[Config], copied: &Copied) -> Option<Advice> {
     })
 }
 
+/// Whether the source may keep older records of the topic only in its object store.
+pub(super) fn is_tiered(configs: &[Config]) -> bool {
+    configs.iter().any(turns_tiering_on)
+}
+
+fn turns_tiering_on(config: &Config) -> bool {
+    matches!(
+        config.parts(),
+        Some(
+            ("remote.storage.enable" | "redpanda.remote.write", "true", _)
+                | ("redpanda.storage.mode", "tiered" | "cloud", _)
+        )
+    )
+}
+
 /// The advice on a config with which a mirror would behave differently from its source.
 fn on_topic_config(config: &Config) -> Option<Advice> {
     let (name, value, is_set) = config.parts()?;
@@ -200,10 +216,11 @@ fn on_topic_config(config: &Config) -> Option<Advice> {
     if name == "max.message.bytes" && value.parse().is_ok_and(|max: usize| max > BATCH_BYTES_MAX) {
         return Some(changes("is above 32 MiB", "a larger batch stops its mirror"));
     }
-    if name == "remote.storage.enable" && value == "true" {
+    if turns_tiering_on(config) {
         return Some(Advice::changes(
-            "it is tiered, and only its local size was counted",
-            "add a bucket, and set this config on the mirror",
+            "it is tiered, so its size is an estimate from its oldest and newest records",
+            "the mirror stores all of it on disks, unless you add a bucket and set \
+             remote.storage.enable",
         ));
     }
     if name == "message.timestamp.type" && value == "LogAppendTime" {
@@ -216,7 +233,8 @@ fn on_topic_config(config: &Config) -> Option<Advice> {
         return Some(changes("is not copied", "set it on the mirror, or for the cluster"));
     }
 
-    if !is_set {
+    // A value that Walrus rejects already has the advice of `Copied::left_out`.
+    if !is_set || (topic::is_only_of_redpanda(name) && topic::check(name, value).is_err()) {
         return None;
     }
     if !is_copied(name) {

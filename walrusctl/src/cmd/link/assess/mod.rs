@@ -172,10 +172,15 @@ async fn assess_topic(
         growth = report.seen(&topic.name, "Describe on the topic", sample.growth(source).await);
         formats = sample.formats;
     }
-    let bytes = partition_bytes.map(|partition_bytes| bytes_of(&topic.name, partition_bytes));
+    let mut bytes = partition_bytes.map(|partition_bytes| bytes_of(&topic.name, partition_bytes));
     let configs = source.topic_configs(&topic.name).await;
     let configs = report.seen(&topic.name, "DescribeConfigs on the topic", configs);
     let configs = configs.unwrap_or_default();
+    if advice::is_tiered(&configs) {
+        // The source shows only what its disks have, which may be a small part.
+        let estimate = sample.and_then(Sample::estimated_bytes);
+        bytes = estimate.map(|estimate| estimate.max(bytes.unwrap_or(0)));
+    }
     for advice in advice::on_topic(topic, &configs, formats) {
         report.add(&topic.name, advice);
     }
@@ -281,7 +286,11 @@ async fn configs_of_first_broker(source: &Kafka) -> Result<Vec<Config>, Error> {
 /// Reports ACLs, quotas and users. After an error, it still reports those that were read before.
 async fn assess_access(source: &Kafka, report: &mut Assessment) {
     let mut access = Definition::default();
-    let result = kafka::add_access(source, &mut access).await;
+    let mut warnings = Vec::new();
+    let result = kafka::add_access(source, &mut access, &mut warnings).await;
     report.seen("ACLs, quotas and users", "Describe and DescribeConfigs on the cluster", result);
+    for warning in warnings {
+        report.add("wider access", Advice::changes(warning, "see docs/move-from-redpanda.md"));
+    }
     report.add_access(&access);
 }

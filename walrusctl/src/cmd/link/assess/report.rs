@@ -58,7 +58,8 @@ pub(super) struct TopicSize {
     topic: String,
     partitions: usize,
     replicas: usize,
-    /// The bytes of one replica of each partition. `None` if the source has not shown them.
+    /// The bytes of one replica of each partition. `None` if the source has not shown them. For a
+    /// tiered topic they are an estimate.
     bytes: Option<u64>,
     bytes_per_s: u64,
     /// Otherwise `bytes_per_s` is 0, and means nothing.

@@ -39,6 +39,9 @@ pub(super) struct Sample<'a> {
     /// The high watermark of each partition.
     ends: Offsets,
     pub formats: Formats,
+    /// The size of the batches that were read, and the number of their offsets.
+    read_bytes: u64,
+    read_offsets: u64,
     /// The ids of the producers that have transactions among the newest records.
     pub transactional_producers: BTreeSet<i64>,
     /// What blocks the move of this topic, or may block it.
@@ -54,6 +57,8 @@ impl<'a> Sample<'a> {
             ends: offsets(source, topic, At::End).await?,
             taken_at: Instant::now(),
             formats: Formats::default(),
+            read_bytes: 0,
+            read_offsets: 0,
             transactional_producers: BTreeSet::new(),
             obstacles: Vec::new(),
         })
@@ -91,6 +96,25 @@ impl<'a> Sample<'a> {
         })
     }
 
+    /// The size of the topic if all its records are as large as those that were read. `None` if it
+    /// has records, and none was read.
+    pub(super) fn estimated_bytes(&self) -> Option<u64> {
+        let offsets = sum(&self.ends).saturating_sub(sum(&self.starts));
+        if offsets == 0 {
+            return Some(0);
+        }
+        let product = u128::from(self.read_bytes) * u128::from(offsets);
+        let bytes = product.checked_div(self.read_offsets.into())?;
+        Some(bytes.try_into().unwrap_or(u64::MAX))
+    }
+
+    fn weigh(&mut self, fetched: &Fetched) {
+        for (header, _) in batch::batches(&fetched.batches).flatten() {
+            self.read_bytes += header.batch_bytes as u64;
+            self.read_offsets += u64::from(header.last_offset_delta.unsigned_abs()) + 1;
+        }
+    }
+
     /// A link cannot copy the record formats 0 and 1, which are most likely at the start of a log.
     async fn check_oldest_batches(
         &mut self,
@@ -99,6 +123,7 @@ impl<'a> Sample<'a> {
         start: Offset,
     ) -> Result<(), Error> {
         let oldest = self.fetch(source, index, start).await?;
+        self.weigh(&oldest);
         if let Some(format) = old_format(&oldest) {
             self.formats.old = Some(format);
         } else if let Some(why) = whole_batches(&oldest.batches, start).find_map(Result::err) {
@@ -119,6 +144,7 @@ impl<'a> Sample<'a> {
     ) -> Result<(), Error> {
         let from = stored.end.plus(-NEWEST_OFFSETS).max(stored.start);
         let newest = self.fetch(source, index, from).await?;
+        self.weigh(&newest);
         for (header, _) in batch::batches(&newest.batches).flatten() {
             if header.is_transactional() {
                 self.transactional_producers.insert(header.producer_id.0);
