@@ -2,7 +2,7 @@
 
 use tracing::warn;
 use walrus_broker::Broker;
-use walrus_config::{Config, HostPort, Rules, Tls};
+use walrus_config::{Config, HostPort, PeerTrust, Rules, Tls};
 use walrus_operator::users::{LOGIN_OFF_NEXT, login_off};
 
 /// Logs each such port once, with both ways out.
@@ -52,12 +52,18 @@ fn exposed(config: &Config) -> Vec<(String, HostPort, &'static str)> {
             (Tls::Off | Tls::Optional, true) => "without TLS",
             (Tls::Off | Tls::Optional, false) => "without TLS and login",
         };
-        let registry = config.registry_listen().filter(|_| listener.name == walrus_config::CLIENT);
-        found.extend(registry.map(|at| ("registry".into(), at, why)));
+        if listener.name == walrus_config::CLIENT {
+            found.extend(
+                config.registry_listen().into_iter().map(|at| ("registry".into(), at, why)),
+            );
+        }
         found.push((listener.name, listener.bind, why));
     }
-    if config.security.tls() != Tls::Required {
+    let lacks_tls = config.security.tls() != Tls::Required;
+    if lacks_tls || config.security.peer_trust == PeerTrust::Open {
         found.push(("peer".into(), config.raft.listen(), "without TLS and login"));
+    }
+    if lacks_tls {
         found.push(("admin".into(), config.admin.listen(), "without TLS and login"));
     }
     found.retain(|(_, at, _)| !at.host.is_loopback());

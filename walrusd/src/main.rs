@@ -18,7 +18,7 @@ use walrus_config::{
     Args, Command, Config, ConfigCommand, ConfigError, import, keys, man_page, print,
 };
 use walrusd::{
-    config_check,
+    config_check, secrets,
     tools::{self, Verdict},
 };
 
@@ -49,9 +49,15 @@ fn main() -> ExitCode {
         Some(Command::Config { command: ConfigCommand::Check }) => {
             with_config(&args.flags, |config| check_settings(&config))
         }
-        Some(Command::Config { command: ConfigCommand::Import { file, variables } }) => {
-            import_settings(file.as_deref(), variables)
+        Some(Command::Config {
+            command: ConfigCommand::Import { redpanda: true, arguments, .. },
+        }) => {
+            let env = walrus_host::process::vars_os().collect();
+            show_imported(import::redpanda::from_container(&arguments, &env))
         }
+        Some(Command::Config {
+            command: ConfigCommand::Import { file, variables, secrets_dir, .. },
+        }) => import_settings(file.as_deref(), variables, secrets_dir.as_deref()),
         Some(Command::Storage { command, output }) => with_config(&args.flags, |config| {
             let out = &mut io::BufWriter::new(io::stdout().lock());
             match tools::run(&command, &config, output, out) {
@@ -95,10 +101,14 @@ fn check_settings(config: &Config) -> ExitCode {
 }
 
 /// Translates a `server.properties`, the variables of the environment, or both.
-fn import_settings(file: Option<&Path>, with_variables: bool) -> ExitCode {
+fn import_settings(
+    file: Option<&Path>,
+    with_variables: bool,
+    secrets_dir: Option<&Path>,
+) -> ExitCode {
     let mut properties = String::new();
     if let Some(path) = file {
-        match walrus_host::fs::File::open(path).and_then(settings::read_from) {
+        match walrus_host::fs::File::open(path).and_then(settings::read_properties_from) {
             Ok(text) => properties = text,
             Err(error) => {
                 complain(&format!(
@@ -110,12 +120,21 @@ fn import_settings(file: Option<&Path>, with_variables: bool) -> ExitCode {
         }
     }
     let imported = if with_variables {
-        import::from_variables(&walrus_host::process::vars_os().collect(), &properties)
+        let env = walrus_host::process::vars_os().collect();
+        import::from_variables_with_secrets(&env, &properties, secrets_dir)
     } else {
         import::from_properties(&properties)
     };
+    show_imported(imported)
+}
+
+fn show_imported(imported: Result<import::Imported, impl std::error::Error>) -> ExitCode {
     match imported {
         Ok(imported) => {
+            if let Some(Err(error)) = imported.secrets.as_ref().map(secrets::write) {
+                complain(&format!("{error:#}"));
+                return ExitCode::from(NOT_IMPORTED);
+            }
             let status = shown(io::stdout().write_all(imported.yaml.as_bytes()));
             for note in &imported.notes {
                 complain(&printable(note));

@@ -80,7 +80,8 @@ impl Config {
                 );
                 found.push(Conflict { key: "listeners", why });
             }
-            if tls == Tls::Off && logins.are_required() && !logins.has(Login::Scram) {
+            let has_plain = logins.has(Login::Plain) && self.security.plain_without_tls;
+            if tls == Tls::Off && logins.are_required() && !logins.has_any_scram() && !has_plain {
                 let key = if listener.login.is_some() { "listeners" } else { "security.login" };
                 let why = format!(
                     "lets nobody log in at the listener {name}: plain and oauthbearer work only over \
@@ -146,7 +147,13 @@ impl Config {
             ("raft.port", None, self.raft.listen()),
             ("admin.port", None, self.admin.listen()),
         ];
-        ports.extend(self.registry_listen().map(|at| ("registry.port", None, at)));
+        for (key, addresses) in [
+            ("registry.port", self.registry_listen()),
+            ("redpanda.admin-port", self.redpanda_admin_listen()),
+            ("redpanda.proxy-port", self.redpanda_proxy_listen()),
+        ] {
+            ports.extend(addresses.into_iter().map(|at| (key, None, at)));
+        }
         let further = self.listeners.further.iter();
         ports.extend(
             further.map(|listener| ("listeners", Some(&*listener.name), listener.bind.clone())),

@@ -73,10 +73,12 @@ Examples:
       Write a file for --config; standard error lists what is left out, and why
   KAFKA_NUM_PARTITIONS=4 walrusd config import --variables
       Translate the variables of a container
+  walrusd config import --redpanda -- --mode dev-container --kafka-addr 0.0.0.0:19092
+      Translate the command line of a Redpanda container, with its variables and files
 
 Exit status:
   0    the settings were printed
-  2    nothing was printed: Kafka's settings are invalid, or variables ask for TLS, SASL or ACLs";
+  2    nothing was printed: Kafka's settings are invalid, or a node would not keep their promises";
 
 /// A Kafka-compatible broker on an io_uring write-ahead log
 ///
@@ -148,11 +150,21 @@ pub enum ConfigCommand {
     #[command(after_help = IMPORT_EXAMPLES)]
     Import {
         /// The broker's server.properties
-        #[arg(required_unless_present = "variables")]
+        #[arg(required_unless_present_any = ["variables", "redpanda"])]
         file: Option<PathBuf>,
         /// Read the KAFKA_* variables and CLUSTER_ID as Kafka's images do; they override FILE
         #[arg(long)]
         variables: bool,
+        /// Directory to create for the keys and passwords of TLS and SASL; the settings name it
+        #[arg(long, value_name = "DIR", requires = "variables")]
+        secrets_dir: Option<PathBuf>,
+        /// Translate Redpanda's settings instead: ARGUMENTS, the REDPANDA_* variables, and
+        /// redpanda.yaml and .bootstrap.yaml in /etc/redpanda
+        #[arg(long, conflicts_with_all = ["file", "variables"])]
+        redpanda: bool,
+        /// The arguments of `redpanda start`
+        #[arg(last = true, requires = "redpanda")]
+        arguments: Vec<String>,
     },
 }
 

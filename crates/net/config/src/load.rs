@@ -22,7 +22,9 @@ use super::{
     setting::{Conflict, Section, Setting},
     yaml,
 };
-use crate::{Dev, RegistryConfig, retention};
+use crate::{Dev, RedpandaConfig, RegistryConfig, import::earlier_data, retention};
+
+const LOGIN: &str = "security.login";
 
 /// The configuration of a node. Constant after loading, except for [`Config::live`].
 #[derive(Debug, Clone, Default)]
@@ -41,6 +43,8 @@ pub struct Config {
     pub admin: AdminConfig,
     /// The port of the schema registry.
     pub registry: RegistryConfig,
+    /// The ports that scripts for Redpanda wait for.
+    pub redpanda: RedpandaConfig,
     /// TLS, logins and rights of all ports.
     pub security: SecurityConfig,
     /// The identity provider whose tokens log clients in.
@@ -157,8 +161,9 @@ impl Config {
     ) -> Result<Self, ConfigError> {
         let mut config = Self::default();
         let mut problems = Vec::new();
+        let mut blank_login = None;
         if let Some(path) = &flags.config {
-            config.put_file(path, &mut problems)?;
+            blank_login = config.put_file(path, &mut problems)?;
         }
         config.put_env(env, &mut problems);
         for (flag, given) in flags.given() {
@@ -169,6 +174,9 @@ impl Config {
         if flags.dev {
             let found = flags.dev_surroundings.clone();
             config.put_dev_defaults(Dev { topics: flags.topic.clone(), found });
+        }
+        if let Some(source) = blank_login {
+            problems.extend(config.judge_blank_login(source));
         }
         config.failover.is_lease_fixed = *config.source("failover.lease-ms") != Source::Default;
         let set_limit = Some(config.memory.limit_bytes).filter(|bytes| *bytes > 0);
@@ -300,7 +308,7 @@ impl Config {
     /// Whether connections of a listener are encrypted, and how its clients log in.
     pub fn security_of(&self, listener: &ClientListener) -> (Tls, Logins) {
         let login = listener.login.as_ref().unwrap_or(&self.security.login);
-        (listener.tls.unwrap_or(self.security.tls()), login.clone())
+        (listener.tls.unwrap_or(self.security.client_tls()), login.clone())
     }
 
     /// Whether and how rules are applied; never [`Rules::Auto`].
@@ -341,7 +349,7 @@ impl Config {
             .collect()
     }
 
-    fn sections(&mut self) -> [&mut dyn Section; 25] {
+    fn sections(&mut self) -> [&mut dyn Section; 26] {
         let Self {
             node,
             cluster,
@@ -350,6 +358,7 @@ impl Config {
             raft,
             admin,
             registry,
+            redpanda,
             security,
             oauth,
             audit,
@@ -385,6 +394,7 @@ impl Config {
             raft,
             admin,
             registry,
+            redpanda,
             security,
             oauth,
             audit,
@@ -439,7 +449,27 @@ impl Config {
         })
     }
 
-    fn put_file(&mut self, path: &Path, problems: &mut Vec<Problem>) -> Result<(), ConfigError> {
+    /// A template that has had no value for the login must not open the node.
+    fn judge_blank_login(&mut self, source: Source) -> Option<Problem> {
+        if *self.source(LOGIN) != source {
+            return None;
+        }
+        let why = "is empty, so clients would not log in: write scram, or none if you want that";
+        let problem = Problem { source, key: LOGIN.into(), given: None, why: why.into() };
+        if !earlier_data::is_in(&self.node.data_dir, self.node.id) {
+            return Some(problem);
+        }
+        self.warnings.push(problem.to_string());
+        self.node.unkept_promises.push(format!("the empty {LOGIN}"));
+        None
+    }
+
+    /// Returns the place of a login without a value.
+    fn put_file(
+        &mut self,
+        path: &Path,
+        problems: &mut Vec<Problem>,
+    ) -> Result<Option<Source>, ConfigError> {
         let text = walrus_host::fs::File::open(path)
             .and_then(settings::read_from)
             .map_err(|error| ConfigError::Unreadable { path: path.into(), error })?;
@@ -460,8 +490,12 @@ impl Config {
                 Err(wrong) => problems.extend(wrong),
             }
         }
+        let mut blank_login = None;
         for leaf in leaves {
             let source = Source::line_of(&path, leaf.line);
+            if leaf.is_blank && leaf.key == LOGIN {
+                blank_login = Some(source.clone());
+            }
             let key = leaf.key;
             let put = match leaf.value {
                 Ok(given) => self.put(|setting| setting.key == key, source.clone(), &given),
@@ -475,7 +509,7 @@ impl Config {
             let unknown = || Err(self.unknown(source, &key));
             problems.extend(put.unwrap_or_else(unknown).err());
         }
-        Ok(())
+        Ok(blank_login)
     }
 
     /// The error for an unknown key, with a suggestion.
