@@ -5,10 +5,12 @@ pub mod join;
 use std::{
     fs, io,
     net::IpAddr,
+    num::NonZeroU32,
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
 };
 
+use aws_lc_rs::pbkdf2;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PublicKeyData,
@@ -23,6 +25,12 @@ use walrus_tls::{
 pub const AUTHORITY_DAYS: u64 = 3650;
 /// Certificates that clocks which are a little behind already accept.
 const BEFORE: Duration = Duration::from_secs(3600);
+/// Whoever has seen a certificate can test guesses of the password that its CA was derived from.
+/// This makes each guess slow.
+const DERIVATION_ROUNDS: NonZeroU32 = NonZeroU32::new(200_000).expect("it is not 0");
+/// An Ed25519 key in PKCS#8 form is these bytes and its seed (RFC 8410, section 7).
+const BEFORE_SEED: [u8; 16] =
+    [0x30, 0x2e, 2, 1, 0, 0x30, 5, 6, 3, 0x2b, 0x65, 0x70, 4, 0x22, 4, 0x20];
 
 /// Why a certificate cannot be made.
 #[derive(Debug, thiserror::Error)]
@@ -90,6 +98,12 @@ pub fn make_authorities(folder: &Path) -> Result<(Authority, Authority), IssueEr
 
 fn new_authority(name: &str, at: &Path, key_at: &Path) -> Result<Authority, IssueError> {
     let key = new_key()?;
+    write_secret(key_at, &key.serialize_pem())?;
+    authority_with(key, name, at)
+}
+
+/// Writes the certificate of an authority, but not its key.
+fn authority_with(key: KeyPair, name: &str, at: &Path) -> Result<Authority, IssueError> {
     // Each authority has its own name. Otherwise a certificate of another cluster would seem to be
     // forged instead of unknown.
     let digits = key.public_key_raw().iter().skip(1).take(4).map(|byte| format!("{byte:02x}"));
@@ -99,12 +113,39 @@ fn new_authority(name: &str, at: &Path, key_at: &Path) -> Result<Authority, Issu
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     set_validity(&mut params, AUTHORITY_DAYS);
     let certificate = params.self_signed(&key)?;
-    write_secret(key_at, &key.serialize_pem())?;
     write(at, &certificate.pem(), 0o644)?;
     Ok(Authority(Issuer::new(params, key)))
 }
 
 impl Authority {
+    /// A new authority whose key is never stored. Its certificate is written to `at`.
+    ///
+    /// # Errors
+    /// [`IssueError`] names the file.
+    pub fn for_one_use(name: &str, at: &Path) -> Result<Self, IssueError> {
+        authority_with(new_key()?, name, at)
+    }
+
+    /// The authority that everybody gets who knows this user and password, so that nodes which
+    /// share nothing else trust each other. Its certificate is written to `at`.
+    ///
+    /// # Errors
+    /// [`IssueError`] names the file.
+    pub fn of_password(user: &str, password: &str, at: &Path) -> Result<Self, IssueError> {
+        let salt = format!("Walrus nodes of {user}");
+        let mut seed = [0; 32];
+        let algorithm = pbkdf2::PBKDF2_HMAC_SHA256;
+        pbkdf2::derive(
+            algorithm,
+            DERIVATION_ROUNDS,
+            salt.as_bytes(),
+            password.as_bytes(),
+            &mut seed,
+        );
+        let key = KeyPair::try_from([&BEFORE_SEED[..], &seed].concat())?;
+        authority_with(key, "Walrus nodes", at)
+    }
+
     /// Reads the authority that clients trust.
     ///
     /// # Errors

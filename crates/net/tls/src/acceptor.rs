@@ -14,11 +14,12 @@ use tokio_rustls::{TlsAcceptor, TlsStream};
 use walrus_host::net::TcpStream;
 
 use crate::{
-    Certificate, Clients, Connector, Failure, Files, Flaw, Socket, Stream, TlsError,
+    Certificate, Checks, Clients, Connector, Failure, Files, Flaw, Socket, Stream, TlsError,
     clients::Handshake,
     files::Contents,
     flaws,
     folder::PEER_NAME,
+    foreign::AnyName,
     identity,
     provider::provider,
     trust::{Admitted, Revoked, Trust},
@@ -51,8 +52,16 @@ impl Acceptor {
     /// # Errors
     /// [`TlsError`] names the file.
     pub fn load(files: Files, clients: Clients) -> Result<Self, TlsError> {
+        Self::load_with(files, clients, Checks::Strict)
+    }
+
+    /// The same with a choice of rules for the own certificate and those of others.
+    ///
+    /// # Errors
+    /// [`TlsError`] names the file.
+    pub fn load_with(files: Files, clients: Clients, checks: Checks) -> Result<Self, TlsError> {
         let files = files.or_key_store();
-        Self::of(files.read()?, files, clients, Revoked::default())
+        Self::of(files.read()?, files, clients, Revoked::default(), checks)
     }
 
     fn of(
@@ -60,13 +69,18 @@ impl Acceptor {
         files: Files,
         clients: Clients,
         revoked: Revoked,
+        checks: Checks,
     ) -> Result<Self, TlsError> {
-        let own = Arc::new(identity::read(&files, &contents)?);
+        let own = Arc::new(identity::read(&files, &contents, checks)?);
         if Certificate::read(&own.cert[0]).is_none() {
             return Err(TlsError::NoCertificate { path: files.certificate });
         }
-        let trust = Arc::new(Trust::read(&files, &contents, revoked)?);
-        let connector = Connector::new(Arc::clone(&trust.roots), Some(Arc::clone(&own)));
+        let trust = Arc::new(Trust::read(&files, &contents, revoked, checks)?);
+        let mut connector = Connector::new(Arc::clone(&trust.roots), Some(Arc::clone(&own)));
+        if checks == Checks::AsJava {
+            let roots = Some(Arc::clone(&trust.roots));
+            connector = connector.verified_by(AnyName::new(roots, trust.trusted.clone()));
+        }
         let current = Current {
             contents,
             path: flaws::path(&own.cert, &trust),
@@ -87,7 +101,7 @@ impl Acceptor {
         if self.current.read().contents == contents {
             return Ok(None);
         }
-        Self::of(contents, self.files.clone(), self.clients, revoked).map(Some)
+        Self::of(contents, self.files.clone(), self.clients, revoked, self.trust().checks).map(Some)
     }
 
     /// Uses what [`Acceptor::changed`] has read. Open connections stay while they are trusted.

@@ -15,7 +15,10 @@ use rustls::{
     },
 };
 
-use crate::trust::{Trust, next_end};
+use crate::{
+    Checks, java,
+    trust::{Trust, next_end},
+};
 
 /// Whether clients have to show a certificate.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,7 +58,7 @@ impl Handshake {
         Self { trust, clients, tickets, until: u64::MAX.into() }
     }
 
-    /// The key in a certificate of version 1 cannot be read. [`Trust::check`] never admits one, so
+    /// The key in a certificate of version 1 cannot be read. The strict checks never admit one, so
     /// its signature has nothing to prove.
     fn unless_unread(
         &self,
@@ -130,6 +133,9 @@ impl ClientCertVerifier for Handshake {
         own: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
+        if self.trust.checks == Checks::AsJava {
+            return java::verify_tls12_signature(message, own, signed);
+        }
         let verified = self.trust.verifier.verify_tls12_signature(message, own, signed);
         verified.or_else(|why| self.unless_unread(own, why))
     }
@@ -140,6 +146,9 @@ impl ClientCertVerifier for Handshake {
         own: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
+        if self.trust.checks == Checks::AsJava {
+            return java::verify_tls13_signature(message, own, signed);
+        }
         let verified = self.trust.verifier.verify_tls13_signature(message, own, signed);
         verified.or_else(|why| self.unless_unread(own, why))
     }

@@ -12,7 +12,7 @@ use tokio_rustls::{TlsConnector, TlsStream};
 use walrus_host::net::TcpStream;
 
 use crate::{
-    Files, Socket, Stream, TlsError, files, identity, provider::provider, words::explained,
+    Checks, Files, Socket, Stream, TlsError, files, identity, provider::provider, words::explained,
 };
 
 /// Connects with TLS. Clones share their sessions.
@@ -53,7 +53,7 @@ impl Connector {
     pub fn load(files: &Files) -> Result<Self, TlsError> {
         let contents = files.read()?;
         let roots = files::roots(&files.authority, &contents.authority)?;
-        Ok(Self::new(roots, Some(Arc::new(identity::read(files, &contents)?))))
+        Ok(Self::new(roots, Some(Arc::new(identity::read(files, &contents, Checks::Strict)?))))
     }
 
     /// For a library that makes its own connections.

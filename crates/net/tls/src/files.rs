@@ -14,10 +14,6 @@ use rustls::{
 
 use crate::TlsError;
 
-/// The command that turns a JKS store into a PKCS#12 store.
-pub(crate) const CONVERT_JKS: &str =
-    "keytool -importkeystore -srckeystore FILE -destkeystore NAME.p12";
-
 /// The files of one side of a connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Files {

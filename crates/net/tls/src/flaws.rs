@@ -72,9 +72,12 @@ pub(crate) fn of(
     let now = UnixTime::now();
     let path = path(chain, trust);
     let algorithms = provider().signature_verification_algorithms.all;
-    let as_server = ParsedCertificate::try_from(&chain[0]).and_then(|own| {
+    let mut as_server = ParsedCertificate::try_from(&chain[0]).and_then(|own| {
         verify_server_cert_signed_by_trust_anchor(&own, &trust.roots, &chain[1..], now, algorithms)
     });
+    if trust.java_accepts(&chain[0], now) {
+        as_server = Ok(());
+    }
     let as_client = if connects { trust.check(chain, now) } else { trust.check_revoked(&path) };
     // The library does not look at the dates of a CA, but OpenSSL does.
     let ends = path.iter().map(|certificate| UnixTime::since_unix_epoch(certificate.valid.1));

@@ -3,29 +3,29 @@
 
 use std::{path::Path, sync::Arc};
 
-use p12_keystore::{KeyStore, KeyStoreEntry, Pkcs12ImportPolicy};
 use rustls::{
     DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
     client::{
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
         verify_server_cert_signed_by_trust_anchor,
     },
-    crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature},
+    crypto::WebPkiSupportedAlgorithms,
     pki_types::{CertificateDer, ServerName, UnixTime},
     server::ParsedCertificate,
 };
 
 use crate::{
-    Connector, Files, TlsError,
+    Checks, Connector, Files, StoreError, TlsError,
     files::{self, Form},
-    identity,
+    identity, java,
     provider::provider,
+    store,
 };
 
 /// How a client connects to a cluster or a registry that is not part of this cluster.
 #[derive(Clone, Copy)]
 pub struct Foreign<'a> {
-    /// The trusted CAs, in PEM form or in a PKCS#12 trust store.
+    /// The trusted CAs, in PEM form or in a PKCS#12 or JKS trust store.
     pub authority: &'a Path,
     /// The passwords to try for a trust store.
     pub authority_passwords: &'a [&'a str],
@@ -51,50 +51,37 @@ impl Foreign<'_> {
     /// # Errors
     /// [`TlsError`] names the file.
     pub fn connector(&self) -> Result<Connector, TlsError> {
-        let roots = self.roots()?;
+        let trusted = self.trusted()?;
+        let roots = files::roots_of(self.authority, trusted.clone())?;
         let mut own = None;
         if let Some(files) = self.own {
             let mut contents = files.read()?;
             contents.given_passwords = self.key_passwords.iter().map(ToString::to_string).collect();
-            own = Some(Arc::new(identity::read(files, &contents)?));
+            own = Some(Arc::new(identity::read(files, &contents, Checks::AsJava)?));
         }
         let connector = Connector::new(Arc::clone(&roots), own);
         if self.names == ServerNames::OfHost {
             return Ok(connector);
         }
-        Ok(connector.verified_by(AnyName::new(Some(roots))))
+        Ok(connector.verified_by(AnyName::new(Some(roots), trusted)))
     }
 
-    fn roots(&self) -> Result<Arc<RootCertStore>, TlsError> {
+    fn trusted(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
         let bytes = files::read(self.authority)?;
-        match Form::of(&bytes) {
-            Form::Pem => files::roots(self.authority, &bytes),
-            Form::Pkcs12 => files::roots_of(self.authority, self.trust_store(&bytes)?),
-            Form::Jks => {
-                Err(TlsError::unusable(self.authority, "is a JKS trust store", files::CONVERT_JKS))
+        if matches!(Form::of(&bytes), Form::Pem) {
+            return files::certificates(self.authority, &bytes);
+        }
+        for password in self.authority_passwords.iter().copied().map(Some).chain([None]) {
+            match store::trusted(&bytes, password) {
+                Ok(trusted) => return Ok(trusted),
+                Err(StoreError::StorePassword) => {}
+                Err(why) => {
+                    return Err(TlsError::unusable(self.authority, why.to_string(), why.next()));
+                }
             }
         }
-    }
-
-    fn trust_store(&self, bytes: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-        let open =
-            |password| KeyStore::from_pkcs12(bytes, password, Pkcs12ImportPolicy::Strict).ok();
-        let mut passwords = self.authority_passwords.iter().copied().chain([""]);
-        let Some(store) = passwords.find_map(open) else {
-            let why = "is a PKCS#12 trust store that cannot be opened";
-            return Err(TlsError::unusable(self.authority, why, "check ssl.truststore.password"));
-        };
-        let mut trusted = Vec::new();
-        for (_, entry) in store.entries() {
-            if let KeyStoreEntry::Certificate(certificate) = entry {
-                trusted.push(certificate.as_der().to_vec().into());
-            }
-        }
-        if trusted.is_empty() {
-            let next = "add the CA with keytool -importcert, or name a PEM file";
-            return Err(TlsError::unusable(self.authority, "has no trusted certificate", next));
-        }
-        Ok(trusted)
+        let why = "is a PKCS#12 trust store that cannot be opened";
+        Err(TlsError::unusable(self.authority, why, "check ssl.truststore.password"))
     }
 }
 
@@ -103,12 +90,17 @@ impl Foreign<'_> {
 pub(crate) struct AnyName {
     /// `None` only for [`inspect`](crate::inspect), which trusts nothing that it gets.
     roots: Option<Arc<RootCertStore>>,
+    /// For the certificates that only Java accepts.
+    trusted: Vec<CertificateDer<'static>>,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
 impl AnyName {
-    pub(crate) fn new(roots: Option<Arc<RootCertStore>>) -> Arc<Self> {
-        Arc::new(Self { roots, algorithms: provider().signature_verification_algorithms })
+    pub(crate) fn new(
+        roots: Option<Arc<RootCertStore>>,
+        trusted: Vec<CertificateDer<'static>>,
+    ) -> Arc<Self> {
+        Arc::new(Self { roots, trusted, algorithms: provider().signature_verification_algorithms })
     }
 }
 
@@ -121,8 +113,10 @@ impl ServerCertVerifier for AnyName {
         _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let own = ParsedCertificate::try_from(own)?;
-        if let Some(roots) = &self.roots {
+        if let Some(roots) = &self.roots
+            && !java::accepts(own, &self.trusted, now)
+        {
+            let own = ParsedCertificate::try_from(own)?;
             let algorithms = self.algorithms.all;
             verify_server_cert_signed_by_trust_anchor(&own, roots, intermediates, now, algorithms)?;
         }
@@ -135,7 +129,7 @@ impl ServerCertVerifier for AnyName {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, certificate, signed, &self.algorithms)
+        java::verify_tls12_signature(message, certificate, signed)
     }
 
     fn verify_tls13_signature(
@@ -144,7 +138,7 @@ impl ServerCertVerifier for AnyName {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, certificate, signed, &self.algorithms)
+        java::verify_tls13_signature(message, certificate, signed)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

@@ -9,8 +9,9 @@ use rustls::{
 };
 
 use crate::{
-    Certificate, Failure, Files, TlsError,
-    files::{self, CONVERT_JKS, Contents, Form},
+    Certificate, Checks, Failure, Files, OwnKey, StoreError, TlsError,
+    files::{self, Contents, Form},
+    java,
     provider::provider,
     words::KEYS,
 };
@@ -18,12 +19,14 @@ use crate::{
 type Chain = Vec<CertificateDer<'static>>;
 
 /// The key with its certificate first, and then each issuer, in whatever order the file has them.
-pub(crate) fn read(files: &Files, contents: &Contents) -> Result<CertifiedKey, TlsError> {
+pub(crate) fn read(
+    files: &Files,
+    contents: &Contents,
+    checks: Checks,
+) -> Result<CertifiedKey, TlsError> {
     let (mut rest, key) = match Form::of(&contents.certificate) {
         Form::Pkcs12 => key_store(files, contents)?,
-        Form::Jks => {
-            return Err(TlsError::unusable(&files.certificate, "is a JKS key store", CONVERT_JKS));
-        }
+        Form::Jks => java_key_store(files, contents)?,
         Form::Pem => {
             (files::certificates(&files.certificate, &contents.certificate)?, key(files, contents)?)
         }
@@ -32,8 +35,8 @@ pub(crate) fn read(files: &Files, contents: &Contents) -> Result<CertifiedKey, T
         TlsError::unusable(&files.key, "has an unsupported kind of key", format!("use {KEYS}"))
     })?;
     let is_own = |der: &CertificateDer<'_>| {
-        ParsedCertificate::try_from(der)
-            .is_ok_and(|parsed| Some(parsed.subject_public_key_info()) == key.public_key())
+        let is_usable = checks == Checks::AsJava || ParsedCertificate::try_from(der).is_ok();
+        is_usable && java::public_key(der).is_some_and(|public| Some(public) == key.public_key())
     };
     let first = rest.iter().position(is_own).ok_or_else(|| mismatch(files, &rest))?;
     let mut chain = vec![rest.remove(first)];
@@ -113,6 +116,20 @@ fn key_store(
     Ok((chain.collect(), PrivateKeyDer::Pkcs8(entry.key().as_der().to_vec().into())))
 }
 
+fn java_key_store(
+    files: &Files,
+    contents: &Contents,
+) -> Result<(Chain, PrivateKeyDer<'static>), TlsError> {
+    for password in passwords(contents) {
+        match OwnKey::read(&contents.certificate, None, Some(password)) {
+            Ok(OwnKey { key, chain }) => return Ok((chain, key)),
+            Err(StoreError::KeyPassword) => {}
+            Err(why) => return Err(TlsError::unusable(&files.key, why.to_string(), why.next())),
+        }
+    }
+    Err(locked(files, contents, "a JKS key store", "keytool -importkeystore"))
+}
+
 fn key(files: &Files, contents: &Contents) -> Result<PrivateKeyDer<'static>, TlsError> {
     const END: &str = "-----END ENCRYPTED PRIVATE KEY-----";
     const CONVERT: &str = "openssl pkey -in FILE -aes256 -out NEW";
@@ -142,7 +159,7 @@ impl Certificate {
         let chain = if path.extension().is_some_and(|end| end == "p12") {
             let files =
                 Files { certificate: path.into(), key: path.into(), authority: path.into() };
-            read(&files, &files.read()?)?.cert
+            read(&files, &files.read()?, Checks::Strict)?.cert
         } else {
             files::certificates(path, &files::read(path)?)?
         };

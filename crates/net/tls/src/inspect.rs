@@ -15,5 +15,5 @@ use crate::{Connector, Stream, foreign::AnyName};
 /// The server does not speak TLS, or the connection failed.
 pub async fn inspect(host: &str, stream: TcpStream) -> io::Result<Stream> {
     let connector = Connector::new(Arc::new(RootCertStore::empty()), None);
-    connector.verified_by(AnyName::new(None)).connect(host, stream).await
+    connector.verified_by(AnyName::new(None, Vec::new())).connect(host, stream).await
 }

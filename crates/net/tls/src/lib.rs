@@ -4,7 +4,8 @@
 //! with or without TLS, so that plaintext costs nothing more. [`Certificate`] has the subject,
 //! names and dates of one. `trust.rs` decides which certificates get in and for how long, `flaws.rs`
 //! checks a node's own, and `words.rs` has the messages. [`Foreign`] makes the connector that the
-//! properties of a Kafka client describe.
+//! properties of a Kafka client describe. `store.rs` reads Kafka's keystores, and `java.rs` has the
+//! rules by which Kafka accepts certificates.
 //!
 //! [`folder`] names the files of a `--tls-dir`; the crate `walrus-authority` makes them.
 
@@ -20,8 +21,11 @@ pub mod folder;
 mod foreign;
 mod identity;
 mod inspect;
+mod java;
+mod jks;
 mod provider;
 mod socket;
+mod store;
 mod stream;
 mod trust;
 mod words;
@@ -36,7 +40,9 @@ pub use files::Files;
 pub use flaws::{Flaw, FlawKind};
 pub use foreign::{Foreign, ServerNames};
 pub use inspect::inspect;
+pub use java::Checks;
 pub use socket::Socket;
+pub use store::{OwnKey, StoreError, trusted_pem};
 pub use stream::{ReadHalf, Stream, WriteHalf, close};
 pub use words::{Failure, failure_in};
 

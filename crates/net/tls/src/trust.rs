@@ -13,9 +13,10 @@ use tokio::sync::watch;
 use x509_cert::{der::Decode as _, name::Name};
 
 use crate::{
-    Certificate, Failure, Files, TlsError,
+    Certificate, Checks, Failure, Files, TlsError,
     certificate::{serial_of, whole_name},
     files::{self, Contents},
+    java,
     provider::provider,
 };
 
@@ -29,6 +30,10 @@ pub(crate) struct Trust {
     pub(crate) authorities: Vec<Certificate>,
     pub(crate) verifier: Arc<dyn ClientCertVerifier>,
     pub(crate) revoked: Revoked,
+    pub(crate) checks: Checks,
+    pub(crate) trusted: Vec<CertificateDer<'static>>,
+    /// False if certificates are trusted only one by one.
+    has_signers: bool,
     /// Each CA that has a revocation list, with its serial numbers.
     lists: Vec<(String, BTreeSet<String>)>,
 }
@@ -38,8 +43,17 @@ impl Trust {
         files: &Files,
         contents: &Contents,
         revoked: Revoked,
+        checks: Checks,
     ) -> Result<Self, TlsError> {
-        let roots = files::roots(&files.authority, &contents.authority)?;
+        let trusted = files::certificates(&files.authority, &contents.authority)?;
+        let mut signers = trusted.clone();
+        if checks == Checks::AsJava {
+            signers.retain(java::may_sign);
+        }
+        let has_signers = !signers.is_empty();
+        // A verifier cannot be built without a CA. In that case `check` does not ask it.
+        let roots =
+            files::roots_of(&files.authority, if has_signers { signers } else { trusted.clone() })?;
         let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots), provider());
         let lists = contents.revocations.as_deref().map_or(Some(Vec::new()), lists_in);
         let lists = lists.ok_or_else(|| {
@@ -48,9 +62,12 @@ impl Trust {
         })?;
         Ok(Self {
             roots,
-            authorities: facts(&files::certificates(&files.authority, &contents.authority)?),
+            authorities: facts(&trusted),
             verifier: verifier.build().expect("there is a CA"),
             revoked,
+            checks,
+            trusted,
+            has_signers,
             lists,
         })
     }
@@ -58,12 +75,22 @@ impl Trust {
     /// Checks the chain of a client or of another node.
     pub(crate) fn check(&self, chain: &[CertificateDer<'_>], now: UnixTime) -> Result<(), Error> {
         let (own, rest) = chain.split_first().ok_or(Error::NoCertificatesPresented)?;
-        self.verifier.verify_client_cert(own, rest, now)?;
+        if !self.java_accepts(own, now) {
+            if !self.has_signers {
+                return Err(CertificateError::UnknownIssuer.into());
+            }
+            self.verifier.verify_client_cert(own, rest, now)?;
+        }
         let read = facts(chain);
         if read.len() < chain.len() {
             return Err(CertificateError::BadEncoding.into());
         }
         self.check_revoked(&read)
+    }
+
+    /// Whether the certificate gets in by a rule that only Java has.
+    pub(crate) fn java_accepts(&self, own: &CertificateDer<'_>, now: UnixTime) -> bool {
+        self.checks == Checks::AsJava && java::accepts(own, &self.trusted, now)
     }
 
     /// Serial numbers are unique only within a CA, so those of the cluster never hit an intermediate.
