@@ -8,6 +8,7 @@
 # docs/containers.md has more: clients elsewhere, upgrades, memory.
 #
 # The target `kafka` takes the place of apache/kafka and confluentinc/cp-kafka: docs/tests.md.
+# The target `redpanda` takes the place of redpandadata/redpanda: docs/redpanda-image.md.
 #
 # A write-ahead log through io_uring needs a seccomp profile that allows io_uring_setup,
 # io_uring_enter and io_uring_register. Where the container's forbids them, as Docker's default
@@ -35,11 +36,24 @@ COPY packages/kafka-image /opt/kafka
 RUN bash /opt/kafka/install
 # User, volumes and port are those of the two images. Like them it has no entry point, so that a command
 # can be any script, and no health check, which an init container of the same image would fail.
-USER 1000:1000
+USER 1000
 WORKDIR /home/appuser
 VOLUME /var/lib/kafka/data /etc/kafka/secrets
 EXPOSE 9092
 CMD ["/etc/kafka/docker/run"]
+
+# This is Debian 12 with curl and wget, which health checks use.
+FROM buildpack-deps:bookworm-curl AS redpanda
+COPY --from=build /image/ /
+COPY packages/kafka-image/lib /opt/kafka/lib
+COPY packages/redpanda-image /opt/redpanda
+RUN bash /opt/redpanda/install
+USER 101:101
+# Compose files mount this directory or its subdirectory data. A volume for the latter would hide the former's.
+VOLUME /var/lib/redpanda
+EXPOSE 9092 8081 8082 9644
+ENTRYPOINT ["/entrypoint.sh"]
+CMD ["redpanda", "start"]
 
 # The last stage is the default target.
 FROM debian:bookworm-slim AS walrus

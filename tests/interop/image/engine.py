@@ -53,16 +53,17 @@ def engine_system() -> Path:
     return once(CACHE / "engine", [PACKAGES], make)
 
 
-def base_image() -> Path:
-    """An archive with what debian:bookworm-slim is made of, since the engine reaches no registry."""
+def base_image(name: str, packages: Sequence[str]) -> Path:
+    """An archive with Debian 12 and `packages`. It stands in for a base image, since the engine reaches no registry."""
     def make(directory: Path) -> None:
         root = directory / "root"
-        setup(["debootstrap", "--variant=minbase", "bookworm", str(root)])
+        included = [f"--include={','.join(packages)}"] if packages else []
+        setup(["debootstrap", "--variant=minbase", *included, "bookworm", str(root)])
         left_out = [f"--exclude=./{path}/*" for path in ("usr/share/doc", "usr/share/man", "usr/share/locale",
                                                          "var/cache/apt", "var/lib/apt/lists")]
         setup(["tar", "--numeric-owner", *left_out, "-C", str(root), "-cf", str(directory / "base.tar"), "."])
         shutil.rmtree(root)
-    return once(CACHE / "base", [], make) / "base.tar"
+    return once(CACHE / name, [], make) / "base.tar"
 
 
 def until(what: str, holds: Callable[[], bool], seconds: float = 60) -> None:
@@ -107,7 +108,8 @@ def started(scratch: Path) -> Iterator[Engine]:
         raise Skip("a Docker engine needs root")
     need("debootstrap", "unshare", "nsenter", "ip")
     env = {"PATH": SYSTEM_PATH, "ROOT": str(engine_system().resolve()), "SCRATCH": str(scratch)}
-    base = base_image()
+    bases = {"debian:bookworm-slim": base_image("base", []),
+             "buildpack-deps:bookworm-curl": base_image("base-curl", ["ca-certificates", "curl", "wget"])}
     log = scratch / "dockerd.log"
     namespaces = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--propagation=private"]
     with log.open("w") as output:
@@ -123,7 +125,8 @@ def started(scratch: Path) -> Iterator[Engine]:
                           f'env -i PATH={SYSTEM_PATH} HOME=/run docker "$@"\n')
         client.chmod(0o755)
         engine = Engine(holder.pid, scratch)
-        engine.docker("import", shutil.copy(base, scratch), "debian:bookworm-slim")
+        for tag, archive in bases.items():
+            engine.docker("import", shutil.copy(archive, scratch), tag)
         yield engine
     finally:
         holder.communicate()

@@ -28,7 +28,8 @@ def files_are_usable(engine: Engine) -> None:
     unpacked = f"walrus-{VERSION}-linux-{architecture}"
     package = f"walrus_{VERSION}_{architecture}.deb"
     chart = f"walrus-{VERSION}.tgz"
-    images = [f"{name}-image-{VERSION}-{architecture}.tar.gz" for name in ("walrus", "walrus-kafka")]
+    names = ["walrus", "walrus-kafka", "walrus-redpanda"]
+    images = [f"{name}-image-{VERSION}-{architecture}.tar.gz" for name in names]
     files = sorted([f"{unpacked}.tar.gz", package, chart, *images])
     assert sorted(file.name for file in out.iterdir()) == ["SHA256SUMS", *files]
 
@@ -48,10 +49,12 @@ def files_are_usable(engine: Engine) -> None:
     with tarfile.open(out / chart) as archive:
         assert {"walrus/Chart.yaml", "walrus/templates/statefulset.yaml"} <= set(archive.getnames())
 
-    engine.docker("image", "rm", f"walrus:{VERSION}", f"walrus-kafka:{VERSION}")
+    engine.docker("image", "rm", *(f"{name}:{VERSION}" for name in names))
     for image in images:
         engine.docker("load", "--input", out / image)
     await_ready(engine, engine.docker("run", "--detach", f"walrus-kafka:{VERSION}").strip())
+    redpanda = engine.docker("run", "--detach", f"walrus-redpanda:{VERSION}").strip()
+    until("the image for Redpanda's files", lambda: "Successfully started Redpanda!" in engine.logs(redpanda))
     plain = engine.docker("run", "--detach", f"walrus:{VERSION}").strip()
     until("the plain image's health check",
           lambda: engine.docker("inspect", "--format={{.State.Health.Status}}", plain) == "healthy\n")
