@@ -14,17 +14,10 @@ def lines_of(text: str) -> str:
     return "\n".join(line.strip() for line in text.splitlines())
 
 
-def blocks() -> list[tuple[str, str]]:
-    """The info string and the text of each block in the image's section, which ends the page."""
-    _, section = PAGE.read_text().split(HEADING)
-    return re.findall(r"^```(.+?)\n(.*?)^```", section, re.MULTILINE | re.DOTALL)
-
-
-def examples_are_tested(engine: Engine) -> None:
-    tested = {language: (HERE / path).read_text() for language, path in SOURCES.items()}
-    tested["yaml"] = "".join(with_walrus(file) for file in sorted((HERE / "compose").iterdir()))
+def check(engine: Engine, markdown: str, tested: dict[str, str]) -> None:
+    """Runs the commands in `markdown`. Its other examples must be parts of what `tested` has for their language."""
     printed = ""
-    for language, text in blocks():
+    for language, text in re.findall(r"^```(.+?)\n(.*?)^```", markdown, re.MULTILINE | re.DOTALL):
         if language == "sh docker":
             # One example fails on purpose, so the output that follows each is what is checked.
             printed = engine.run(["sh", "-c", f"exec 2>&1\n{text}"], check=False).stdout
@@ -32,6 +25,14 @@ def examples_are_tested(engine: Engine) -> None:
             assert text in printed, f"the commands before\n{text}have printed\n{printed}"
         elif language != "sh build":
             assert lines_of(text) in lines_of(tested[language]), f"no case runs this example:\n{text}"
+
+
+def examples_are_tested(engine: Engine) -> None:
+    tested = {language: (HERE / path).read_text() for language, path in SOURCES.items()}
+    tested["yaml"] = "".join(with_walrus(file) for file in sorted((HERE / "compose").iterdir()))
+    # The image's section ends the page.
+    _, section = PAGE.read_text().split(HEADING)
+    check(engine, section, tested)
     # The first example has started a broker without any variable.
     write(engine, "localhost:9092", "orders", "hello")
     expect(engine, "localhost:9092", "orders", "hello")

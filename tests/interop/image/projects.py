@@ -10,10 +10,12 @@ from engine import HERE, Engine, until
 from libraries import python_program
 
 IMAGE = "walrus-kafka:8.0.0"
+REDPANDA_IMAGE = "walrus-redpanda:latest"
 
 
 def with_walrus(compose_file: Path) -> str:
-    return re.sub(r"image: (apache/kafka|confluentinc/cp-kafka):\S+", f"image: {IMAGE}", compose_file.read_text())
+    text = re.sub(r"image: \S+/redpanda:\S+", f"image: {REDPANDA_IMAGE}", compose_file.read_text())
+    return re.sub(r"image: (apache/kafka|confluentinc/cp-kafka|bitnami/kafka):\S+", f"image: {IMAGE}", text)
 
 
 def write(engine: Engine, servers: str, topic: str, *values: str) -> None:
@@ -53,9 +55,9 @@ class Project:
 
 
 @contextlib.contextmanager
-def running(engine: Engine, name: str) -> Iterator[Project]:
+def running(engine: Engine, name: str, directory: Path = HERE / "compose") -> Iterator[Project]:
     project = Project(engine, engine.scratch / f"{name}.yml")
-    project.file.write_text(with_walrus(HERE / "compose" / project.file.name))
+    project.file.write_text(with_walrus(directory / project.file.name))
     try:
         project.up()
         yield project
