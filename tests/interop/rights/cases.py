@@ -225,7 +225,9 @@ def requests(topic_id, batch, transactional):
         "ListTransactions": Request("ListTransactions", {}),
         "AddPartitionsToTxn": Request("AddPartitionsToTxn", {
             "v3AndBelowTransactionalId": "thing", "v3AndBelowProducerId": 777_777,
-            "v3AndBelowTopics": [{"name": "thing", "partitions": [0]}]}),
+            "v3AndBelowTopics": [{"name": "thing", "partitions": [0]}]}, version=3),
+        "AddPartitionsToTxn, as a broker": Request("AddPartitionsToTxn", {"transactions": [
+            {"transactionalId": "thing", "producerId": 777_777, "topics": [{"name": "thing", "partitions": [0]}]}]}),
         "AddOffsetsToTxn": Request("AddOffsetsToTxn", {**stranger, "groupId": "thing"}),
         "EndTxn": Request("EndTxn", stranger),
         "TxnOffsetCommit": Request("TxnOffsetCommit", {**stranger, "groupId": "thing", "topics": [
@@ -251,6 +253,26 @@ def requests(topic_id, batch, transactional):
         "AlterClientQuotas": Request("AlterClientQuotas", {"validateOnly": True, "entries": [
             {"entity": [{"entityType": "user", "entityName": "absent"}],
              "ops": [{"key": "producer_byte_rate", "remove": True}]}]}),
+        **for_absent_features(topic_id),
+    }
+
+
+def for_absent_features(topic_id: int) -> dict[str, Request]:
+    """Requests that Walrus rejects after it has checked the permission."""
+    voter = {"voterId": 77, "voterDirectoryId": 7}
+    share_state = {"groupId": "gone", "topics": [{"topicId": topic_id, "partitions": [{"partition": 0}]}]}
+    return {
+        "AlterReplicaLogDirs": Request("AlterReplicaLogDirs", {"dirs": [
+            {"path": "/nowhere", "topics": [{"name": "thing", "partitions": [0]}]}]}),
+        **{f"{verb}DelegationToken": Request(f"{verb}DelegationToken", {})
+           for verb in ("Create", "Renew", "Expire", "Describe")},
+        "CreateDelegationToken, for another": Request(
+            "CreateDelegationToken", {"ownerPrincipalType": "User", "ownerPrincipalName": "absent"}),
+        "AddRaftVoter": Request("AddRaftVoter", {**voter, "clusterId": None}),
+        "RemoveRaftVoter": Request("RemoveRaftVoter", {**voter, "clusterId": None}),
+        **{api: Request(api, share_state) for api in (
+            "InitializeShareGroupState", "ReadShareGroupState", "WriteShareGroupState", "DeleteShareGroupState",
+            "ReadShareGroupStateSummary")},
     }
 
 
@@ -261,4 +283,6 @@ UNASKED = {
     "SaslAuthenticate": "logs in here",
     "GetTelemetrySubscriptions": "needs no right; Kafka has it only with a receiver of metrics",
     "PushTelemetry": "needs no right; Kafka has it only with a receiver of metrics",
+    "key 93": "StreamsGroupTopologyDescriptionUpdate is newer than the Kafka of this comparison",
+    "key 94": "UnregisterController is newer than the Kafka of this comparison",
 }

@@ -10,6 +10,7 @@ Known = collections.namedtuple("Known", "request kafka walrus reason")
 ONE_REFUSAL = "clients read the refusal of the whole request first; its parts are not repeated"
 NEVER_A_REPLICA = "a client is never a replica: it is answered as any other client"
 NOT_OF_BROKERS = "ClusterAction is a right of brokers, which do not use this request"
+NO_VOTERS = "the controller chooses the voters, so the answer is that of a Kafka whose voters are fixed"
 
 DIFFERENCES = [
     Known("Fetch, as a replica", "0 thing .*", "0 thing 0", NEVER_A_REPLICA),
@@ -28,6 +29,9 @@ DIFFERENCES = [
           "a topic that is only validated has no id"),
     Known("DescribeUserScramCredentials", "31 31", "31", ONE_REFUSAL),
     Known("ElectLeaders|AlterPartitionReassignments", "31 thing 31", "31", ONE_REFUSAL),
+    Known("AddRaftVoter", "42", "35", NO_VOTERS),
+    Known("RemoveRaftVoter", "127", "35", NO_VOTERS),
+    Known(".*ShareGroupState.*", "id 1[456]", "id 35", "there is no share coordinator, so no retry would help"),
 ]
 
 
