@@ -1,6 +1,6 @@
 //! Settings as Kafka's broker configs, for DescribeConfigs.
 
-use super::{CLIENT, Config, HostPort, KafkaKind, Source};
+use super::{CLIENT, Config, HostPort, KafkaKind, Source, topics::internal};
 
 /// A setting as a Kafka broker config.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -35,8 +35,8 @@ impl Config {
                 let (name, kind) = listed.kafka?;
                 Some(KafkaEntry {
                     name,
-                    value: listed.value_text(),
-                    default: listed.default_text(),
+                    value: listed.value_text().map(|value| self.as_number(listed.key, value)),
+                    default: listed.default_text().map(|value| self.as_number(listed.key, value)),
                     source: listed.source,
                     read_only: crate::dynamic::reach(listed.key).is_none(),
                     kind,
@@ -83,6 +83,11 @@ impl Config {
         entries.sort_by_key(|entry| entry.name);
         entries
     }
+
+    /// Kafka's tools expect a number of replicas where a setting follows another one.
+    fn as_number(&self, key: &str, value: String) -> String {
+        internal::followed(key, &value).map_or(value, |followed| self.text_of(followed))
+    }
 }
 
 #[cfg(test)]
@@ -110,6 +115,8 @@ mod tests {
             ("auto.create.topics.enable", Some("true"), Some("true"), false),
             ("message.max.bytes", Some("1048588"), Some("1048588"), false),
             ("log.retention.ms", Some("604800000"), Some("604800000"), false),
+            ("offsets.topic.replication.factor", Some("3"), Some("3"), false),
+            ("delete.topic.enable", Some("true"), Some("true"), false),
             ("broker.rack", None, None, false),
             ("listeners", Some("PLAINTEXT://0.0.0.0:9091"), None, true),
             ("advertised.listeners", None, None, false),

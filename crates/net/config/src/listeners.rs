@@ -236,7 +236,13 @@ impl Section for ClientConfig {
                 at.host
             ),
         };
-        wildcard.map(refuse).into_iter().collect()
+        let mut found = Vec::from_iter(wildcard.map(refuse));
+        if self.connections_per_ip_max == 0 && self.network.address_limits.is_empty() {
+            let why = "is 0, so no client could connect: raise it, or list the allowed addresses \
+                       in client.connections-per-ip-overrides";
+            found.push(Conflict { key: "client.connections-per-ip-max", why: why.into() });
+        }
+        found
     }
 }
 
@@ -265,8 +271,9 @@ fn connection_limits<'a>(
             "Client connections from one IP address that may be open at once; further ones \
              are closed at once",
             "The default equals client.connections-max and so limits nothing. Lower it to \
-             protect the node from one faulty host.",
-            whole(connections_per_ip_max, 1..=1_000_000),
+             protect the node from one faulty host. With 0, only the addresses of \
+             client.connections-per-ip-overrides can connect.",
+            whole(connections_per_ip_max, 0..=1_000_000),
         )
         .kafka("max.connections.per.ip", KafkaKind::Int),
         Setting::new(

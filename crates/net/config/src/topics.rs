@@ -1,9 +1,12 @@
 //! Sections `topics`, `segments` and `producers`: defaults for topics that do not set a config.
 
+pub(crate) mod internal;
+
 use std::{fmt, str::FromStr};
 
 use walrus_types::limits::{BATCH_BYTES_MAX, TOPIC_PARTITIONS_MAX};
 
+use self::internal::InternalTopics;
 use super::{
     kafka_kind::KafkaKind,
     setting::{Conflict, Section, Setting, Switch, bytes, millis, parsed, whole},
@@ -50,6 +53,8 @@ impl FromStr for Durability {
 pub struct TopicsConfig {
     /// Whether a topic is created when a client uses one that does not exist.
     pub auto_create: bool,
+    /// Whether topics can be deleted.
+    pub deletion: bool,
     /// Partitions of a topic that is created without a number.
     pub partitions: i32,
     /// Replicas of each partition; fewer if the cluster has fewer nodes.
@@ -68,12 +73,27 @@ pub struct TopicsConfig {
     pub durability: Durability,
     /// The defaults for cleanup, compaction, timestamps and tiering.
     pub config_defaults: ConfigDefaults,
+    pub internal: InternalTopics,
+}
+
+impl TopicsConfig {
+    /// The replication factor of the topic `name`, if it is created without one.
+    pub fn replication_factor_of(&self, name: &str) -> i16 {
+        let own = self.internal.of(name);
+        let factor = own.replication_factor().unwrap_or(self.replication_factor);
+        if own.min_insync_replicas().is_some() {
+            return factor;
+        }
+        // With fewer replicas than that, nothing could be written.
+        factor.max(self.min_insync_replicas)
+    }
 }
 
 impl Default for TopicsConfig {
     fn default() -> Self {
         Self {
             auto_create: true,
+            deletion: true,
             partitions: 1,
             replication_factor: 3,
             min_insync_replicas: 1,
@@ -83,6 +103,7 @@ impl Default for TopicsConfig {
             message_bytes_max: 1_048_588,
             durability: Durability::default(),
             config_defaults: ConfigDefaults::default(),
+            internal: InternalTopics::UNSET,
         }
     }
 }
@@ -91,6 +112,7 @@ impl Section for TopicsConfig {
     fn settings(&mut self) -> Vec<Setting<'_>> {
         let Self {
             auto_create,
+            deletion,
             partitions,
             replication_factor,
             min_insync_replicas,
@@ -100,17 +122,11 @@ impl Section for TopicsConfig {
             message_bytes_max,
             durability,
             config_defaults,
+            internal,
         } = self;
         let batch_max = u32::try_from(BATCH_BYTES_MAX).expect("a batch limit fits 32 bits");
-        let mut settings = vec![
-            Setting::new(
-                "topics.auto-create",
-                "Create a topic when a client uses one that does not exist",
-                "On, as in Kafka. Disable it so that a typing error in a topic's name is an error \
-                 instead of a new topic.",
-                Switch(auto_create),
-            )
-            .kafka("auto.create.topics.enable", KafkaKind::Boolean),
+        let mut settings = creation_and_deletion(auto_create, deletion);
+        settings.extend([
             Setting::new(
                 "topics.partitions",
                 "Partitions of a topic that is created without an explicit count",
@@ -146,7 +162,8 @@ impl Section for TopicsConfig {
             )
             .kafka("message.max.bytes", KafkaKind::Int),
             durability_setting(durability),
-        ];
+        ]);
+        settings.extend(internal.settings());
         settings.extend(retention(retention_ms, retention_bytes, retention_generations));
         settings.extend(config_defaults.settings());
         settings
@@ -167,6 +184,30 @@ impl Section for TopicsConfig {
         found.push(Conflict { key: "topics.durability", why });
         found
     }
+}
+
+fn creation_and_deletion<'a>(
+    auto_create: &'a mut bool,
+    deletion: &'a mut bool,
+) -> Vec<Setting<'a>> {
+    vec![
+        Setting::new(
+            "topics.auto-create",
+            "Create a topic when a client uses one that does not exist",
+            "On, as in Kafka. Disable it so that a typing error in a topic's name is an error \
+             instead of a new topic.",
+            Switch(auto_create),
+        )
+        .kafka("auto.create.topics.enable", KafkaKind::Boolean),
+        Setting::new(
+            "topics.deletion",
+            "Let clients and operators delete topics",
+            "On, as in Kafka. Disable it to protect all topics from a mistaken deletion. \
+             Retention and the deletion of records still work.",
+            Switch(deletion),
+        )
+        .kafka("delete.topic.enable", KafkaKind::Boolean),
+    ]
 }
 
 fn durability_setting(durability: &mut Durability) -> Setting<'_> {

@@ -9,7 +9,13 @@ use crate::INTERNAL_TOPICS;
 
 /// The values that apply to a topic under the `defaults` of the node.
 pub fn of(topic: &Topic, defaults: &TopicConfig) -> TopicConfig {
-    inherited(&topic.name, topic.configs(), defaults).with(topic.configs())
+    let mut inherited = inherited(&topic.name, topic.configs(), defaults);
+    if defaults.internal.of(&topic.name).min_insync_replicas().is_some() {
+        // The topic may be older than the setting. Health reports that it has too few replicas.
+        let factor = topic.replicas_target.into();
+        inherited.min_insync_replicas = inherited.min_insync_replicas.min(factor);
+    }
+    inherited.with(topic.configs())
 }
 
 /// The defaults for the topic `name`, which sets the configs `set`.
@@ -19,7 +25,11 @@ pub fn inherited(
     defaults: &TopicConfig,
 ) -> TopicConfig {
     if INTERNAL_TOPICS.contains(&name) {
-        return defaults.for_internal_topics();
+        let mut inherited = defaults.for_internal_topics();
+        if let Some(own) = defaults.internal.of(name).min_insync_replicas() {
+            inherited.min_insync_replicas = own.into();
+        }
+        return inherited;
     }
     let mut inherited = defaults.clone();
     // A request that would compact a tiered topic is rejected, but the files of nodes can still

@@ -15,6 +15,7 @@ impl TopicConfig {
             segment_entries: config.segments.entries_max.into(),
             batch_bytes_max: config.topics.message_bytes_max.into(),
             min_insync_replicas: config.topics.min_insync_replicas.into(),
+            internal: config.topics.internal,
             ..Self::BUILT_IN
         })
     }

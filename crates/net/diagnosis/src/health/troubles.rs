@@ -95,6 +95,29 @@ pub fn settings_differ(
         .next(format!("give the cluster one value: walrusctl config set {key}=VALUE"))
 }
 
+/// `names` are those of the setting `node.unkept-promises`.
+pub fn promises_not_kept(node: NodeId, names: &[String]) -> Option<Finding> {
+    if names.is_empty() {
+        return None;
+    }
+    let what = format!(
+        "{node} does not obey {}, and runs only because it has data from an earlier version",
+        names.join(", ")
+    );
+    let found = warning(FindingCode::PromiseNotKept, node, what).about(Some(Object::node(node)));
+    Some(found.next("correct or remove these settings; the start of the node logs the reasons"))
+}
+
+pub fn internal_topic_factor(topic: &str, factor: i16, wanted: i16) -> Option<Finding> {
+    if factor >= wanted {
+        return None;
+    }
+    let what =
+        format!("{topic} has the replication factor {factor}, and the settings ask for {wanted}");
+    let next = format!("walrusctl topic replication-factor {topic} --to {wanted}");
+    Some(warning(FindingCode::InternalTopicFactor, topic, what).next(next))
+}
+
 pub fn disk_filling(node: NodeId, full_in_ms: u64) -> Option<Finding> {
     if full_in_ms >= SOON_MS {
         return None;

@@ -7,7 +7,7 @@ use walrus_admin_api::{
     health::Finding,
     probe::ClientContact,
 };
-use walrus_broker::{disks::FLUSH_HANGS, gc};
+use walrus_broker::{INTERNAL_TOPICS, disks::FLUSH_HANGS, gc};
 use walrus_config::dynamic::Disagreement;
 use walrus_diagnosis::health::{reported, troubles};
 use walrus_metadata::features::FeatureLevel;
@@ -55,6 +55,25 @@ fn foreign_principal(operator: &Operator) -> Option<Finding> {
     troubles::foreign_principal(principals.filter(is_unknown))
 }
 
+/// The internal topics that were created before their settings asked for more replicas.
+fn internal_topic_factors(operator: &Operator) -> Vec<Finding> {
+    let metadata = operator.broker.metadata();
+    let settings = operator.broker.settings();
+    // A cluster with fewer nodes could not take the advice.
+    let nodes = i16::try_from(metadata.active_total()).unwrap_or(i16::MAX);
+    let mut found = Vec::new();
+    for name in INTERNAL_TOPICS {
+        let Some(topic) = metadata.topic_named(name) else { continue };
+        let own = settings.config.topics.internal.of(name);
+        let Some(wanted) = own.replication_factor().or(own.min_insync_replicas()) else {
+            continue;
+        };
+        let factor = topic.replicas_target.into();
+        found.extend(troubles::internal_topic_factor(name, factor, wanted.min(nodes)));
+    }
+    found
+}
+
 pub fn of(operator: &Operator, state: &State) -> SelfStatus {
     let broker = &operator.broker;
     let me = &operator.broker.identity;
@@ -73,6 +92,8 @@ pub fn of(operator: &Operator, state: &State) -> SelfStatus {
         found.extend(operator.history.any_problem().map(|why| troubles::no_history(me.node, &why)));
     }
     found.extend(broker.settings().disagreements.iter().map(settings_differ));
+    found.extend(troubles::promises_not_kept(me.node, &broker.config.node.unkept_promises));
+    found.extend(internal_topic_factors(operator));
     found.extend(foreign_principal(operator));
     let hangs = Some(broker.flush_age()).filter(|age| *age >= FLUSH_HANGS);
     let listed_peers = broker.config.cluster.peers.len();

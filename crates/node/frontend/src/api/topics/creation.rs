@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use uuid::Uuid;
-use walrus_broker::{Broker, TopicView};
+use walrus_broker::{Broker, TopicView, topic_config};
 use walrus_config::topic::TopicConfig;
 use walrus_controller::placement::Nodes;
 use walrus_host::random;
 use walrus_metadata::{Command, CreateRefusal, NewTopic, Placement, Reply, TopicCreated};
 use walrus_raft::ProposeError;
-use walrus_types::{TimestampMs, TopicId};
+use walrus_types::{TimestampMs, TopicId, internal_topics::is_internal};
 use walrus_wire::kafka_protocol::messages::TopicName;
 
 use super::{
@@ -83,6 +83,7 @@ pub(crate) async fn create(
     let metadata = broker.metadata();
     let settings = broker.settings();
     let config = &settings.config.topics;
+    let factor_of = |name: &str| u8::try_from(config.replication_factor_of(name)).unwrap_or(1);
     let target = u8::try_from(config.replication_factor).unwrap_or(1);
     let mut planner = Planner::new(&metadata, config.partitions, target);
     let mut creation = Creation::new(settings.topics.clone());
@@ -97,7 +98,12 @@ pub(crate) async fn create(
             })
         };
         match planned {
-            Ok(planned) => {
+            Ok(mut planned) => {
+                let has_own_factor =
+                    topic.replication_factor.is_some() || !topic.assignments.is_empty();
+                if is_internal(&topic.name) && !has_own_factor {
+                    planned.replicas_target = factor_of(&topic.name);
+                }
                 let nodes = nodes.get_or_insert_with(|| broker.nodes());
                 creation.add(nodes, TopicId(random::uuid()), planned);
             }
@@ -169,12 +175,13 @@ impl Creation {
 
     fn place(&mut self, nodes: &Nodes, topic: Unplaced) -> Result<Created, Refusal> {
         let Unplaced { at, id, planned } = topic;
+        let inherited = topic_config::inherited(&planned.name, &planned.configs, &self.defaults);
         let wanted = PartitionsToPlace {
             topic: id,
             has: 0,
             more: planned.partitions,
             target: planned.replicas_target,
-            min_insync: self.defaults.with(&planned.configs).min_insync_replicas,
+            min_insync: inherited.with(&planned.configs).min_insync_replicas,
             assigned: &planned.assigned,
         };
         let partitions = place::place(nodes, wanted)?;

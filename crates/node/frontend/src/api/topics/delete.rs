@@ -3,10 +3,12 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use uuid::Uuid;
+use walrus_config::dynamic::{DELETION, DELETION_IS_OFF};
 use walrus_metadata::{Command, Metadata, Reply as Answer};
 use walrus_security::{Operation, ResourceType};
 use walrus_types::{TopicId, limits::CHANGES_PER_COMMAND_MAX};
 use walrus_wire::kafka_protocol::{
+    error::ResponseError,
     messages::{
         DeleteTopicsRequest, DeleteTopicsResponse, TopicName,
         delete_topics_response::DeletableTopicResult,
@@ -19,6 +21,8 @@ use crate::{Frontend, api::Head, codes::Refusal, net::replies::Reply};
 /// The first version with topic ids.
 const BY_ID_SINCE: i16 = 6;
 
+/// The first version with `TOPIC_DELETION_DISABLED`.
+const DISABLED_ERROR_SINCE: i16 = 3;
 /// The first version with `THROTTLING_QUOTA_EXCEEDED`.
 const QUOTA_ERROR_SINCE: i16 = 5;
 
@@ -41,6 +45,11 @@ pub(crate) async fn begin(
     let may = head.throttle.may_mutate(is_strict);
     let mut partitions = 0;
     let mut targets = targets(request, &head, &metadata);
+    if !frontend.broker.settings().config.topics.deletion {
+        for target in &mut targets {
+            target.outcome = Err(disabled(head.version));
+        }
+    }
     for target in &mut targets {
         target.outcome = target.outcome.clone().and_then(|id| may.clone().map(|()| id));
         let topic = target.outcome.as_ref().ok().and_then(|id| metadata.topic(*id));
@@ -55,6 +64,16 @@ pub(crate) async fn begin(
     }
     let responses = targets.into_iter().map(|target| result(target, head.version));
     head.ready(&response.with_responses(responses.collect()))
+}
+
+/// As in Kafka, every topic gets this error, also one that does not exist.
+fn disabled(version: i16) -> Refusal {
+    let code = if version >= DISABLED_ERROR_SINCE {
+        ResponseError::TopicDeletionDisabled
+    } else {
+        ResponseError::InvalidRequest
+    };
+    Refusal::new(code, DELETION_IS_OFF).decided_by(&[DELETION])
 }
 
 fn targets(request: DeleteTopicsRequest, head: &Head, metadata: &Metadata) -> Vec<Target> {
@@ -157,9 +176,7 @@ fn result(target: Target, version: i16) -> DeletableTopicResult {
 mod tests {
     use walrus_testing::cluster::TestCluster;
     use walrus_wire::{
-        Api,
-        kafka_protocol::{error::ResponseError, messages::delete_topics_request::DeleteTopicState},
-        response,
+        Api, kafka_protocol::messages::delete_topics_request::DeleteTopicState, response,
     };
 
     use super::*;
