@@ -88,7 +88,11 @@ impl Listeners {
                 (configured.name, address)
             });
         let mut listeners: Vec<_> = listeners.collect();
-        let (_, client) = listeners.remove(0);
+        let (_, mut client) = listeners.remove(0);
+        if config.node.controller_only {
+            client = Address::none();
+            listeners.clear();
+        }
         let admin = named(config.admin.listen(), admin.port());
         let addresses = Addresses { client, peer: Address { host, port }, admin };
         NodeAddresses { addresses, listeners }

@@ -64,7 +64,8 @@ impl Running {
         signals: &mut Signals,
     ) -> Result<Ended> {
         let Self { operator, scheduled, mut data_dir, health, tasks, begun } = self;
-        let clients = clients.open()?;
+        let is_controller_only = operator.broker.config.node.controller_only;
+        let clients = if is_controller_only { Vec::new() } else { clients.open()? };
         admin.plug(Arc::new(MetricsSource::new(&operator)));
         admin.serve(&operator);
         crate::logging::name_topics(operator.broker.raft.watch());

@@ -55,7 +55,7 @@ pub fn voters_wanted(metadata: &Metadata) -> usize {
         *racks.entry(node.rack.as_deref().ok_or(*id)).or_default() += 1;
     }
     let most = racks.values().sum::<usize>().min(VOTERS_MAX);
-    let chosen = metadata.nodes().iter().filter(|(_, node)| node.is_chosen_voter()).count();
+    let chosen = chosen_voters(metadata).count();
     if chosen > 0 {
         return chosen.max(3).min(most);
     }
@@ -67,6 +67,19 @@ pub fn voters_wanted(metadata: &Metadata) -> usize {
         racks.values().map(|nodes| may_fail.min(*nodes)).sum::<usize>() >= *voters
     };
     (3..=most).rev().find(outlive_a_rack).unwrap_or(most)
+}
+
+/// The nodes that an operator has chosen to vote. Without a choice, those that do nothing else.
+fn chosen_voters(metadata: &Metadata) -> impl Iterator<Item = StorageId> {
+    let has_choice = metadata.nodes().iter().any(|(_, node)| node.is_chosen_voter());
+    let chosen = metadata.nodes().iter().filter(move |(_, node)| {
+        if has_choice {
+            node.is_chosen_voter()
+        } else {
+            node.is_controller_only() && node.state != NodeState::Removed
+        }
+    });
+    chosen.map(|(_, node)| node.storage)
 }
 
 /// The next change of the metadata quorum, if one is due. Called by its leader only.
@@ -144,7 +157,7 @@ impl Seats<'_> {
     }
 
     fn is_chosen(&self, id: StorageId) -> bool {
-        self.metadata.nodes().iter().any(|(_, node)| node.storage == id && node.is_chosen_voter())
+        chosen_voters(self.metadata).any(|chosen| chosen == id)
     }
 
     /// The voter that `leaves` does not count.

@@ -1,9 +1,12 @@
 //! Sections `node`, `cluster` and `log`: identity, the cluster to join, and log output.
 
+pub(crate) mod zookeeper;
+
 use std::{fmt, path::PathBuf, str::FromStr};
 
 use walrus_types::{ClusterId, NodeId};
 
+use self::zookeeper::ZooKeeper;
 use super::{
     HostPort, LogFilter,
     cluster_name::{self, ClusterName},
@@ -40,6 +43,15 @@ pub struct NodeConfig {
     pub stop_ms: u64,
     /// Whether the admin port serves fault injection.
     pub test_hooks: bool,
+    /// Whether the node only votes on the metadata.
+    pub controller_only: bool,
+    /// The settings of Kafka that the node does not obey, although they protect something.
+    pub unkept_promises: Vec<String>,
+}
+
+impl NodeConfig {
+    /// A node keeps this file in its directory while `node.unkept-promises` is set.
+    pub const UNKEPT_PROMISES_FILE: &str = "unkept_promises";
 }
 
 impl Default for NodeConfig {
@@ -53,6 +65,8 @@ impl Default for NodeConfig {
             // Docker kills a container ten seconds after SIGTERM.
             stop_ms: 7_000,
             test_hooks: false,
+            controller_only: false,
+            unkept_promises: Vec::new(),
         }
     }
 }
@@ -106,8 +120,18 @@ impl Slot for Id<'_> {
 
 impl Section for NodeConfig {
     fn settings(&mut self) -> Vec<Setting<'_>> {
-        let Self { id, data_dir, rack, rack_required, gate_address, stop_ms, test_hooks } = self;
-        vec![
+        let Self {
+            id,
+            data_dir,
+            rack,
+            rack_required,
+            gate_address,
+            stop_ms,
+            test_hooks,
+            controller_only,
+            unkept_promises,
+        } = self;
+        let mut settings = vec![
             Setting::new(
                 "node.id",
                 "Number of this node in its cluster: Kafka's broker id",
@@ -162,16 +186,44 @@ impl Section for NodeConfig {
                  queues of requests.",
                 millis(stop_ms, 0..=3_600_000),
             ),
-            Setting::new(
-                "node.test-hooks",
-                "Enable the fault-injection routes of the admin port, for tests",
-                "Off, because anyone who reaches the admin port could damage the node with them. \
-                 Never enable it in production.",
-                Switch(test_hooks),
-            )
-            .flag("--enable-test-hooks"),
-        ]
+        ];
+        settings.extend(special_nodes(test_hooks, controller_only, unkept_promises));
+        settings
     }
+}
+
+/// The settings of section `node` for tests, and for nodes that stand in for Kafka's processes.
+fn special_nodes<'a>(
+    test_hooks: &'a mut bool,
+    controller_only: &'a mut bool,
+    unkept_promises: &'a mut Vec<String>,
+) -> [Setting<'a>; 3] {
+    [
+        Setting::new(
+            "node.test-hooks",
+            "Enable the fault-injection routes of the admin port, for tests",
+            "Off, because anyone who reaches the admin port could damage the node with them. \
+             Never enable it in production.",
+            Switch(test_hooks),
+        )
+        .flag("--enable-test-hooks"),
+        Setting::new(
+            "node.controller-only",
+            "Only vote on the metadata: store no partitions, and open no client port",
+            "Off, because every node can be the controller. Enable it on a new node that \
+             replaces one of Kafka's separate controllers.",
+            Switch(controller_only),
+        ),
+        Setting::new(
+            "node.unkept-promises",
+            "Settings of Kafka that protect something and that this node does not obey; health \
+             reports them",
+            "walrusd config import sets it for a node with data from 0.4.0 or earlier, which \
+             starts where a new node is refused.",
+            ValueList { at: unkept_promises, allowed: "a list of names, separated by commas" },
+        )
+        .env("WALRUS_UNKEPT_PROMISES"),
+    ]
 }
 
 /// `cluster`: its name, and how a node without data finds it. A node that has data already belongs
@@ -194,6 +246,10 @@ pub struct ClusterConfig {
     pub id: Option<ClusterId>,
     /// Whether a node without data asks the cluster to remove the node that had its id.
     pub replace_lost_disk: bool,
+    /// The ZooKeeper at which nodes without `join` and `peers` find each other.
+    pub zookeeper: Option<ZooKeeper>,
+    /// Whether a node without data fails if that ZooKeeper does not respond.
+    pub zookeeper_required: bool,
 }
 
 impl ClusterConfig {
@@ -278,10 +334,20 @@ impl Slot for NewClusterId<'_> {
 
 impl Section for ClusterConfig {
     fn settings(&mut self) -> Vec<Setting<'_>> {
-        let Self { name, join, peers, await_bootstrap, await_restore, new, id, replace_lost_disk } =
-            self;
+        let Self {
+            name,
+            join,
+            peers,
+            await_bootstrap,
+            await_restore,
+            new,
+            id,
+            replace_lost_disk,
+            zookeeper,
+            zookeeper_required,
+        } = self;
         let allowed = "host:peerport, like node1:6001";
-        vec![
+        let mut settings = vec![
             cluster_name::setting(name),
             Setting::new(
                 "cluster.join",
@@ -334,22 +400,28 @@ impl Section for ClusterConfig {
                  tell clusters apart by their ids, so two clusters must not share one.",
                 NewClusterId(id),
             ),
-            Setting::new(
-                "cluster.replace-lost-disk",
-                "Let a node with an empty disk replace the old node with the same id, if the old \
-                 node is down and no record depends on it",
-                "Off, because an empty directory may be a disk that is not mounted, and the old \
-                 data cannot return afterwards. Enable it where machines are replaced together \
-                 with their disks, as on Kubernetes.",
-                Switch(replace_lost_disk),
-            )
-            .env("WALRUS_CLUSTER_REPLACE_LOST_DISK"),
-        ]
+            replace_lost_disk_setting(replace_lost_disk),
+        ];
+        settings.extend(zookeeper::settings(zookeeper, zookeeper_required));
+        settings
     }
 
     fn conflicts(&self) -> Vec<Conflict> {
         self.contradictions()
     }
+}
+
+fn replace_lost_disk_setting(replace_lost_disk: &mut bool) -> Setting<'_> {
+    Setting::new(
+        "cluster.replace-lost-disk",
+        "Let a node with an empty disk replace the old node with the same id, if the old node is \
+         down and no record depends on it",
+        "Off, because an empty directory may be a disk that is not mounted, and the old data \
+         cannot return afterwards. Enable it where machines are replaced together with their \
+         disks, as on Kubernetes.",
+        Switch(replace_lost_disk),
+    )
+    .env("WALRUS_CLUSTER_REPLACE_LOST_DISK")
 }
 
 /// The format of log lines.

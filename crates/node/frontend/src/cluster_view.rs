@@ -48,6 +48,9 @@ pub(crate) fn endpoints(
 
 /// The address of a node for clients of a listener; `None` is the default listener.
 pub(crate) fn address(node: &Node, listener: Option<&str>) -> Option<Address> {
+    if node.is_controller_only() {
+        return None;
+    }
     match listener {
         None => Some(node.addresses.client.clone()),
         Some(name) => node.listener(name),
@@ -62,16 +65,20 @@ pub(crate) fn without_listener(
 ) -> Vec<(NodeId, BrokerEpoch)> {
     let nodes = metadata.nodes().iter();
     let without_listener = nodes.filter(|(id, node)| {
-        **id != own && node.state.serves() && node.listener(listener).is_none()
+        **id != own && serves_clients(node) && node.listener(listener).is_none()
     });
     without_listener.map(|(id, node)| (*id, node.broker_epoch)).collect()
 }
 
-/// The controller id in responses: the leader of the metadata quorum. While there is none, or it is
-/// fenced, it is this node, because every node accepts the requests that clients send to a
+fn serves_clients(node: &Node) -> bool {
+    node.state.serves() && !node.is_controller_only()
+}
+
+/// The controller id in responses: the leader of the metadata quorum. While there is none that
+/// serves clients, it is this node, because every node accepts the requests that clients send to a
 /// controller.
 pub(crate) fn controller(metadata: &Metadata, leader: Option<StorageId>, own: NodeId) -> NodeId {
-    let serves = |id: &NodeId| metadata.node(*id).is_some_and(|node| node.state.serves());
+    let serves = |id: &NodeId| metadata.node(*id).is_some_and(|node| serves_clients(node));
     leader.and_then(|leader| metadata.node_of(leader)).filter(serves).unwrap_or(own)
 }
 

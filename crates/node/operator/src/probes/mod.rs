@@ -171,6 +171,7 @@ impl Test<'_> {
     /// The result for the address, and then that for TLS. Empty if the attempt has shown nothing.
     async fn knock(&self, listener: &Listener) -> Vec<Probe> {
         let address = match &listener.name {
+            None if self.node.is_controller_only() => None,
             None => Some(self.node.addresses.client.clone()),
             Some(name) => self.node.listener(name),
         };

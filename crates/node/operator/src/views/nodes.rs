@@ -28,7 +28,11 @@ pub fn all(operator: &Operator, metadata: &Metadata, census: &Census) -> Vec<Nod
             incarnation: node.broker_epoch,
             rack: node.rack.clone(),
             addresses: Addresses {
-                client: shown(&node.addresses.client),
+                client: if node.is_controller_only() {
+                    "none".into()
+                } else {
+                    shown(&node.addresses.client)
+                },
                 listeners: node.listeners().map(|(name, at)| (name.into(), shown(&at))).collect(),
                 peer: shown(&node.addresses.peer),
                 admin: admin_address(operator, metadata, *id),
