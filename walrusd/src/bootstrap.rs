@@ -10,7 +10,8 @@
 //! first of the list creates one |
 //! | empty | none | creates a cluster of one node |
 //!
-//! `bootstrap/replacement.rs` has what changes with `cluster.replace-lost-disk`.
+//! `bootstrap/replacement.rs` has what changes with `cluster.replace-lost-disk`, and
+//! `bootstrap/zookeeper.rs` what changes with `cluster.zookeeper`.
 //!
 //! A node whose settings name others never creates a cluster because these do not respond: that
 //! would be a second one under the same addresses (M14). To find out whether an address is its own,
@@ -22,6 +23,7 @@
 //! an id never creates the cluster that it was joining.
 
 mod replacement;
+mod zookeeper;
 
 use std::{
     collections::BTreeMap,
@@ -41,7 +43,7 @@ use walrus_metadata::FeatureLevel;
 use walrus_raft::{MetadataNode, RaftPeer, Start};
 use walrus_types::{ClusterId, NodeId};
 
-pub use self::replacement::Replacement;
+pub use self::{replacement::Replacement, zookeeper::Meeting};
 
 /// The delay before the other nodes are asked again.
 const ASK_AGAIN: Duration = Duration::from_millis(100);

@@ -24,16 +24,16 @@ use walrus_broker::{
     runtimes::{Runtimes, run_on},
     tasks::Tasks,
 };
-use walrus_config::{Config, HostPort};
-use walrus_host::{net::TcpListener, spawn_blocking};
-use walrus_metadata::{Feature, NodeState, Register, RegisterRefusal};
+use walrus_config::{ClusterConfig, Config, HostPort, NodeConfig};
+use walrus_host::{fs, net::TcpListener, spawn_blocking};
+use walrus_metadata::{Feature, FeatureLevel, NodeState, Register, RegisterRefusal};
 use walrus_raft::{Gate, MetadataNode, OpenError, RaftConfig, RaftPeer, Start, Transport};
 use walrus_storage::disk::Disk;
 use walrus_types::{ReplicaId, planted};
 
 use crate::{
     admin::{BootstrapChoice, BootstrapSignal, Health},
-    bootstrap::{self, Bootstrapped, Folder, Replacement},
+    bootstrap::{self, Bootstrapped, Folder, Meeting, Replacement},
     data_dir::DataDir,
     features,
     listeners::{ListenError, NodeAddresses},
@@ -166,8 +166,47 @@ impl<'a> Startup<'a> {
             (None, Some(identity)) => Folder::Joining(identity.cluster),
             (None, None) => Folder::Empty,
         };
-        let waiting = |why: &str| self.health.waits_for_cluster(why);
+        self.mark_unkept_promises()?;
         let mut config = self.config.cluster.clone();
+        let PeerPort { peers, tasks, .. } = self.peer_port;
+        let formed = match Meeting::open(self.config, &self.me, peers, tasks) {
+            Some(meeting) if !matches!(folder, Folder::In(_)) => {
+                let waiting = |why: &str| self.health.waits_for_cluster(why);
+                Box::pin(meeting.form(&mut config, peers, &self.me, folder, waiting)).await?
+            }
+            Some(_) | None => self.form_as_named(&mut config, folder).await?,
+        };
+        if let Some(given) = config.id
+            && given != formed.cluster
+        {
+            warn!(%given, cluster = %formed.cluster, "cluster.id has no effect: the cluster exists, and keeps its id");
+        }
+        self.named = config.join.into_iter().chain(config.peers).collect();
+        self.bootstrap.settle();
+        self.health.starting("reading the log");
+        Ok(formed)
+    }
+
+    /// The mark lets the node start with the same settings after its upgrade is finished.
+    fn mark_unkept_promises(&self) -> Result<()> {
+        let mark = self.data_dir.path().join(NodeConfig::UNKEPT_PROMISES_FILE);
+        let names = &self.config.node.unkept_promises;
+        if !names.is_empty() {
+            fs::write(&mark, names.join("\n")).with_context(|| format!("cannot write {mark:?}"))?;
+            fs::sync_dir(self.data_dir.path())?;
+        } else if fs::try_exists(&mark)? {
+            fs::remove_file(&mark).with_context(|| format!("cannot remove {mark:?}"))?;
+        }
+        Ok(())
+    }
+
+    /// Forms the cluster with the nodes that the settings or the operator name.
+    async fn form_as_named(
+        &mut self,
+        config: &mut ClusterConfig,
+        folder: Folder,
+    ) -> Result<Bootstrapped> {
+        let waiting = |why: &str| self.health.waits_for_cluster(why);
         let awaits_command = config.await_bootstrap && folder == Folder::Empty;
         if awaits_command {
             waiting("run walrusctl cluster bootstrap or walrusctl cluster join");
@@ -177,7 +216,7 @@ impl<'a> Startup<'a> {
         let mut replacement = config
             .replace_lost_disk
             .then(|| Replacement::new(peers.me(), tls.clone(), Arc::clone(node)));
-        let formed = loop {
+        loop {
             if awaits_command {
                 config.join = match self.bootstrap.chosen().await {
                     BootstrapChoice::Found => None,
@@ -186,7 +225,7 @@ impl<'a> Startup<'a> {
                 waiting("carrying out the command");
             }
             let forming =
-                bootstrap::form(&config, peers, &self.me, folder, replacement.as_mut(), waiting);
+                bootstrap::form(config, peers, &self.me, folder, replacement.as_mut(), waiting);
             let formed = tokio::select! {
                 formed = forming => formed,
                 () = self.bootstrap.corrected(config.join.as_ref()) => continue,
@@ -199,18 +238,9 @@ impl<'a> Startup<'a> {
                     self.health.starting(&why);
                     self.bootstrap.reject(tried.clone());
                 }
-                (formed, _) => break formed?,
+                (formed, _) => return Ok(formed?),
             }
-        };
-        if let Some(given) = config.id
-            && given != formed.cluster
-        {
-            warn!(%given, cluster = %formed.cluster, "cluster.id has no effect: the cluster exists, and keeps its id");
         }
-        self.named = config.join.into_iter().chain(config.peers).collect();
-        self.bootstrap.settle();
-        self.health.starting("reading the log");
-        Ok(formed)
     }
 
     /// Opens the metadata and the log.
@@ -337,6 +367,9 @@ impl<'a> Startup<'a> {
             bootstrap::metadata_came(raft, identity.cluster, &self.me).await;
             self.data_dir.bind_cluster(identity.cluster, raft.state().features().level())?;
         }
+        if self.config.node.controller_only {
+            check_controller_only(raft, identity, self.data_dir.level())?;
+        }
         let new = Register {
             node: identity.node,
             storage: identity.storage,
@@ -393,6 +426,28 @@ impl<'a> Startup<'a> {
         }
         opened.prepare_replicas().await
     }
+}
+
+/// Placement ignores a node that only votes, so that node must never have had segments.
+fn check_controller_only(raft: &MetadataNode, me: &Identity, level: FeatureLevel) -> Result<()> {
+    if !level.knows(Feature::ControllerOnly) {
+        bail!(
+            "node.controller-only is set, and nodes of the previous version would place partitions \
+             on this node\n  next: walrusctl cluster upgrade finish"
+        );
+    }
+    let metadata = raft.state();
+    if let Some(known) = metadata.node(me.node)
+        && known.storage == me.storage
+        && !known.is_controller_only()
+    {
+        bail!(
+            "node.controller-only is set, and this node may have partitions\n  next: remove the \
+             setting; or remove the node with walrusctl node remove, and start it with an empty \
+             --data-dir"
+        );
+    }
+    Ok(())
 }
 
 fn after_halt(halt: Halt) -> Result<Registration> {
