@@ -218,7 +218,7 @@ pub(super) fn of_file(
     };
     let mut entries = BTreeMap::<String, Entry>::new();
     let mut problems = Vec::new();
-    for YamlValue { key, value, line } in leaves {
+    for YamlValue { key, value, line, .. } in leaves {
         let (name, field) = key.rsplit_once('.').unwrap_or((&key, ""));
         let entry = entries.entry(name.to_owned()).or_default();
         entry.line = if entry.line == 0 { line } else { entry.line };

@@ -13,6 +13,8 @@ pub(super) struct YamlValue {
     /// The value as text, or why it is not a single value.
     pub(super) value: Result<String, String>,
     pub(super) line: usize,
+    /// Whether nothing follows the key, as when a template has had no value for it.
+    pub(super) is_blank: bool,
 }
 
 impl YamlValue {
@@ -57,8 +59,9 @@ pub(super) fn leaves(path: &Arc<Path>, text: &str) -> Result<Vec<YamlValue>, Con
             let key = place.join(".");
             let line = line_of(text, &place);
             let again = !seen.insert(key.clone());
+            let is_blank = value.is_null() || value.as_str() == Some("");
             let value = if again { Err("is given twice".into()) } else { scalar(value) };
-            leaves.push(YamlValue { key, value, line });
+            leaves.push(YamlValue { key, value, line, is_blank });
         }
     }
     Ok(leaves)

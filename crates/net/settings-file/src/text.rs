@@ -49,18 +49,40 @@ pub fn read_from(file: impl io::Read) -> io::Result<String> {
     Ok(verbatim(file)?.replace(is_no_break, " "))
 }
 
+/// As [`read_from`], of a Java properties file. Java reads these as Latin-1, so that applies where
+/// the file is not UTF-8.
+///
+/// # Errors
+/// As [`read`].
+pub fn read_properties_from(file: impl io::Read) -> io::Result<String> {
+    let bytes = limited(file)?;
+    let text = match decoded(&bytes) {
+        Err(NotText::NotUtf8 { .. }) => bytes.into_iter().map(char::from).collect(),
+        decoded => decoded.map_err(invalid)?,
+    };
+    Ok(text.replace(is_no_break, " "))
+}
+
 /// Reads a text in which every character counts, such as a password.
 ///
 /// # Errors
 /// As [`read`].
 pub fn verbatim(from: impl io::Read) -> io::Result<String> {
+    decoded(&limited(from)?).map_err(invalid)
+}
+
+fn invalid(why: NotText) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, why)
+}
+
+fn limited(from: impl io::Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     from.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes)?;
     if u64::try_from(bytes.len()).unwrap_or(u64::MAX) > FILE_BYTES_MAX {
         let why = format!("it is longer than {FILE_BYTES_MAX} bytes, the limit of settings files");
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
     }
-    decoded(&bytes).map_err(|why| io::Error::new(io::ErrorKind::InvalidData, why))
+    Ok(bytes)
 }
 
 /// Decodes a settings file, removes the byte-order mark and replaces no-break spaces by blanks,
@@ -128,6 +150,14 @@ mod tests {
 
     fn little(text: &str) -> Vec<u8> {
         text.encode_utf16().flat_map(u16::to_le_bytes).collect()
+    }
+
+    #[test]
+    fn a_properties_file_is_utf_8_or_latin_1() {
+        for bytes in ["rack=München".as_bytes(), b"rack=M\xfcnchen"] {
+            assert_eq!(read_properties_from(bytes).unwrap(), "rack=München");
+        }
+        assert!(read_properties_from(&little("é")[..]).is_err());
     }
 
     #[test]
