@@ -19,8 +19,11 @@ use walrus_broker::{
     replica::{self, PeerSources, Replicas},
     tasks::Tasks,
 };
-use walrus_config::Config;
-use walrus_frontend::{Frontend, login::Provider};
+use walrus_config::{Config, UsersFileError};
+use walrus_frontend::{
+    Frontend,
+    login::{FileUsers, Gate, Provider},
+};
 use walrus_operator::{Operator, certificates::Certificates, history_files::HistoryFiles};
 use walrus_replication::{ReplicaId, Writer};
 
@@ -42,7 +45,23 @@ pub(crate) struct Process<'a> {
     pub(crate) tasks: &'a Tasks,
     pub(crate) admin_port: u16,
     pub(crate) certificates: Option<&'a Certificates>,
+    pub(crate) gates: &'a [Gate],
     pub(crate) provider: &'a Arc<Provider>,
+}
+
+/// The certificates and the users that each listener has of its own.
+pub(crate) fn gates(
+    config: &Config,
+    certificates: Option<&Certificates>,
+) -> Result<Vec<Gate>, UsersFileError> {
+    let listeners = config.client_listeners();
+    let users = FileUsers::of_listeners(&config.file_users()?, &listeners);
+    let mut gates = Vec::new();
+    for (listener, users) in listeners.iter().zip(users) {
+        let tls = certificates.and_then(|all| all.listeners.get(&listener.name)).cloned();
+        gates.push(Gate { tls, users: Arc::new(users) });
+    }
+    Ok(gates)
 }
 
 /// Creates the parts of a node and registers them for requests of other nodes.
@@ -53,7 +72,7 @@ pub(crate) fn assemble(
     opened: Opened,
     peer_port: &PeerPort,
 ) -> (Arc<Operator>, Scheduled) {
-    let Process { config, metrics, tasks, admin_port, certificates, provider } = process;
+    let Process { config, metrics, tasks, admin_port, certificates, gates, provider } = process;
     let Opened { identity, raft, disks, history: marks, .. } = opened;
     let me = ReplicaId { node: identity.node, storage: identity.storage };
     let writer = Writer { node: identity.node, broker_epoch: identity.broker_epoch };
@@ -108,7 +127,7 @@ pub(crate) fn assemble(
         tasks.spawn("revoked certificates", certificates.attach(&broker));
     }
     let tls = certificates.map(|all| Arc::clone(&all.server));
-    let frontend = Frontend::new(broker, tls, Arc::clone(provider));
+    let frontend = Frontend::new(broker, tls, gates.to_vec(), Arc::clone(provider));
     let operator =
         Operator::new(frontend, tasks.clone(), admin_port, certificates.cloned(), history);
     let requests = Arc::new(RequestHandler(Arc::downgrade(&operator)));

@@ -13,6 +13,7 @@ pub fn problems(config: &Config) -> Vec<anyhow::Error> {
     let checks = [
         config.check_for_start().map_err(Into::into),
         Certificates::load(config).map(drop).map_err(Into::into),
+        config.file_users().map(drop).map_err(Into::into),
         key_set::check(&config.oauth),
         check_log_file(config),
     ];

@@ -22,7 +22,7 @@ use axum::{
 use parking_lot::Mutex;
 use walrus_admin_api::{ApiError, Code};
 use walrus_config::Tls;
-use walrus_frontend::login::{self, Identity};
+use walrus_frontend::login::{self, Identity, Users};
 use walrus_metadata::security::{Role, Security, user};
 use walrus_operator::Operator;
 
@@ -131,11 +131,11 @@ impl Remembered {
     pub(super) async fn user(
         &self,
         operator: &Operator,
+        users: Users,
         (address, port): (IpAddr, &str),
         encoded: &str,
     ) -> Option<String> {
         let digest = login::token_digest(encoded);
-        let users = operator.frontend.users();
         if let Some((at, seen, name)) = self.right.lock().get(&digest)
             && at.elapsed() < REMEMBERED
             && Arc::ptr_eq(seen, &users.security)
@@ -232,7 +232,8 @@ async fn of_header(
     if !scheme.eq_ignore_ascii_case("basic") {
         return Err(refused());
     }
-    let name = remembered.user(operator, (address, "admin port"), secret.trim()).await;
+    let users = operator.frontend.users();
+    let name = remembered.user(operator, users, (address, "admin port"), secret.trim()).await;
     let principal = user(&name.ok_or_else(refused)?);
     let role = login::role_of(&operator.broker.config.security, security, &principal)
         .ok_or_else(|| no_role(&principal))?;

@@ -198,8 +198,9 @@ impl Port {
         let secret = secret.trim();
         let address = caller.address.ip();
         let user = match &*scheme.to_ascii_lowercase() {
-            "basic" if logins.has(Login::Scram) || logins.has(Login::Plain) => {
-                self.remembered.user(operator, (address, PORT), secret).await
+            "basic" if logins.have_password() => {
+                let users = operator.frontend.users_at(Default::default());
+                self.remembered.user(operator, users, (address, PORT), secret).await
             }
             "bearer" if logins.has(Login::OauthBearer) => {
                 let message = format!("n,,\u{1}auth=Bearer {secret}\u{1}\u{1}");

@@ -3,7 +3,7 @@
 use std::{fmt, path::PathBuf, str::FromStr};
 
 use serde_json::Value;
-use walrus_security::PrincipalRules;
+use walrus_security::{Mechanism, PrincipalRules, one_spelling};
 
 use super::{
     kafka_kind::KafkaKind,
@@ -49,7 +49,9 @@ impl FromStr for Tls {
 pub enum Login {
     /// SCRAM-SHA-256 and SCRAM-SHA-512.
     Scram,
-    /// PLAIN, which needs TLS.
+    ScramSha256,
+    ScramSha512,
+    /// PLAIN, which needs TLS or `security.plain-without-tls`.
     Plain,
     /// OAUTHBEARER, which needs TLS and the section `oauth`.
     OauthBearer,
@@ -61,6 +63,8 @@ impl fmt::Display for Login {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Scram => "scram",
+            Self::ScramSha256 => "scram-sha-256",
+            Self::ScramSha512 => "scram-sha-512",
             Self::Plain => "plain",
             Self::OauthBearer => "oauthbearer",
             Self::None => "none",
@@ -74,6 +78,8 @@ impl FromStr for Login {
     fn from_str(given: &str) -> Result<Self, ()> {
         match given.to_ascii_lowercase().as_str() {
             "scram" => Ok(Self::Scram),
+            "scram-sha-256" => Ok(Self::ScramSha256),
+            "scram-sha-512" => Ok(Self::ScramSha512),
             "plain" => Ok(Self::Plain),
             "oauthbearer" => Ok(Self::OauthBearer),
             "none" => Ok(Self::None),
@@ -83,7 +89,7 @@ impl FromStr for Login {
 }
 
 /// Whether clients are asked for a certificate, as Kafka's `ssl.client.auth`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum ClientAuth {
     None,
     #[default]
@@ -128,6 +134,54 @@ impl Logins {
     pub fn has(&self, login: Login) -> bool {
         self.0.contains(&login)
     }
+
+    pub fn has_scram(&self, mechanism: Mechanism) -> bool {
+        let only = match mechanism {
+            Mechanism::ScramSha256 => Login::ScramSha256,
+            Mechanism::ScramSha512 => Login::ScramSha512,
+        };
+        self.has(Login::Scram) || self.has(only)
+    }
+
+    pub fn has_any_scram(&self) -> bool {
+        Mechanism::ALL.into_iter().any(|mechanism| self.has_scram(mechanism))
+    }
+
+    /// Whether a client can log in with a password.
+    pub fn have_password(&self) -> bool {
+        self.has(Login::Plain) || self.has_any_scram()
+    }
+}
+
+/// Who counts as a node at the peer port of a node with TLS.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum PeerTrust {
+    /// The owner of a certificate of the nodes' CA for the name of nodes.
+    #[default]
+    Named,
+    /// The owner of any certificate that the nodes trust, as at Kafka's inter-broker listener.
+    Certificate,
+    /// Everybody: the port has no TLS.
+    Open,
+}
+
+impl fmt::Display for PeerTrust {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Named => "named",
+            Self::Certificate => "certificate",
+            Self::Open => "open",
+        })
+    }
+}
+
+impl FromStr for PeerTrust {
+    type Err = ();
+
+    fn from_str(given: &str) -> Result<Self, ()> {
+        let all = [Self::Named, Self::Certificate, Self::Open];
+        all.into_iter().find(|variant| variant.to_string().eq_ignore_ascii_case(given)).ok_or(())
+    }
 }
 
 /// Whether rules are applied.
@@ -168,7 +222,7 @@ impl FromStr for Rules {
 }
 
 /// `security`: TLS, logins and rights.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SecurityConfig {
     /// The folder of `walrusctl tls init`.
     pub tls_dir: Option<PathBuf>,
@@ -189,6 +243,15 @@ pub struct SecurityConfig {
     pub login_max_ms: u64,
     /// The operator knows that other machines reach the node without a login.
     pub insecure: bool,
+    /// The TLS of every listener that has no other; `None`: as `tls`.
+    pub client_tls: Option<Tls>,
+    /// Has a directory for each listener with certificates of its own.
+    pub listener_tls_dir: Option<PathBuf>,
+    pub peer_trust: PeerTrust,
+    /// Has users that only this node knows.
+    pub users_file: Option<PathBuf>,
+    /// Whether PLAIN is accepted where others can read the password.
+    pub plain_without_tls: bool,
 }
 
 impl SecurityConfig {
@@ -196,6 +259,18 @@ impl SecurityConfig {
     pub fn tls(&self) -> Tls {
         let default = if self.tls_dir.is_some() { Tls::Required } else { Tls::Off };
         self.tls.unwrap_or(default)
+    }
+
+    /// Whether the listeners for clients use TLS, unless they say so themselves.
+    pub fn client_tls(&self) -> Tls {
+        self.client_tls.unwrap_or(self.tls())
+    }
+
+    /// Whether the name in a certificate stands for one of the super users.
+    pub fn is_super_user(&self, subject: &str) -> bool {
+        let Some(name) = self.principal_rules.apply(subject) else { return false };
+        let principal = walrus_security::user(&name);
+        self.super_users.iter().any(|user| one_spelling(user) == one_spelling(&principal))
     }
 }
 
@@ -237,8 +312,62 @@ impl Section for SecurityConfig {
             allow_unprotected,
             login_max_ms,
             insecure,
+            client_tls,
+            listener_tls_dir,
+            peer_trust,
+            users_file,
+            plain_without_tls,
         } = self;
-        let mut settings = vec![
+        let mut settings = ports(tls_dir, tls, login, client_auth);
+        settings.push(
+            Setting::new(
+                "security.principal-rules",
+                "How the name in a client certificate becomes the name of its user",
+                "The default takes the whole name, such as CN=alice,O=Example. With \
+                 RULE:^CN=([^,]+).*$/$1/,DEFAULT the user is alice.",
+                parsed(principal_rules, "DEFAULT, or rules like RULE:^CN=([^,]+).*$/$1/L,DEFAULT, without look-around and \\p classes"),
+            )
+            .kafka("ssl.principal.mapping.rules", KafkaKind::String),
+        );
+        settings.extend(rights(rules, super_users, allow_unprotected, login_max_ms, insecure));
+        settings.extend(as_in_kafka(
+            client_tls,
+            listener_tls_dir,
+            peer_trust,
+            users_file,
+            plain_without_tls,
+        ));
+        settings
+    }
+
+    fn conflicts(&self) -> Vec<Conflict> {
+        let tls = self.tls();
+        let no_files = (self.tls_dir.is_none() && tls != Tls::Off).then(|| Conflict {
+            key: "security.tls",
+            why: format!("is {tls}, and there are no certificates: set security.tls-dir"),
+        });
+        let allows_plain = self.client_tls() == Tls::Required || self.plain_without_tls;
+        let readable = (self.login.has(Login::Plain) && !allows_plain).then(|| Conflict {
+            key: "security.login",
+            why: "has plain, which sends passwords as they are: require TLS, or use scram".into(),
+        });
+        // Some clients refuse a session of less than a minute.
+        let short = (1..60_000).contains(&self.login_max_ms).then(|| Conflict {
+            key: "security.login-max-ms",
+            why: "must be 0 or at least 60000: some clients reject shorter sessions".into(),
+        });
+        [no_files, readable, short].into_iter().flatten().collect()
+    }
+}
+
+/// The settings that protect the ports.
+fn ports<'a>(
+    tls_dir: &'a mut Option<PathBuf>,
+    tls: &'a mut Option<Tls>,
+    login: &'a mut Logins,
+    client_auth: &'a mut ClientAuth,
+) -> Vec<Setting<'a>> {
+    vec![
             Setting::new(
                 "security.tls-dir",
                 "Directory with the certificates of this node: every port uses TLS",
@@ -267,7 +396,7 @@ impl Section for SecurityConfig {
                  to logins.",
                 ValueList {
                     at: &mut login.0,
-                    allowed: "a list of scram, plain, oauthbearer and none",
+                    allowed: "a list of scram, plain, oauthbearer and none; scram-sha-256 or scram-sha-512 for only one of them",
                 },
             )
             .flag("--login")
@@ -279,38 +408,58 @@ impl Section for SecurityConfig {
                  clients with passwords show old certificates. The admin port always requests one.",
                 parsed(client_auth, "none, requested or required"),
             ),
-        ];
-        settings.push(
-            Setting::new(
-                "security.principal-rules",
-                "How the name in a client certificate becomes the name of its user",
-                "The default takes the whole name, such as CN=alice,O=Example. With \
-                 RULE:^CN=([^,]+).*$/$1/,DEFAULT the user is alice.",
-                parsed(principal_rules, "DEFAULT, or rules like RULE:^CN=([^,]+).*$/$1/L,DEFAULT, without look-around and \\p classes"),
-            )
-            .kafka("ssl.principal.mapping.rules", KafkaKind::String),
-        );
-        settings.extend(rights(rules, super_users, allow_unprotected, login_max_ms, insecure));
-        settings
-    }
+        ]
+}
 
-    fn conflicts(&self) -> Vec<Conflict> {
-        let tls = self.tls();
-        let no_files = (self.tls_dir.is_none() && tls != Tls::Off).then(|| Conflict {
-            key: "security.tls",
-            why: format!("is {tls}, and there are no certificates: set security.tls-dir"),
-        });
-        let readable = (self.login.has(Login::Plain) && tls != Tls::Required).then(|| Conflict {
-            key: "security.login",
-            why: "has plain, which sends passwords as they are: require TLS, or use scram".into(),
-        });
-        // Some clients refuse a session of less than a minute.
-        let short = (1..60_000).contains(&self.login_max_ms).then(|| Conflict {
-            key: "security.login-max-ms",
-            why: "must be 0 or at least 60000: some clients reject shorter sessions".into(),
-        });
-        [no_files, readable, short].into_iter().flatten().collect()
-    }
+/// The settings with which a node is protected in the ways of a Kafka broker.
+fn as_in_kafka<'a>(
+    client_tls: &'a mut Option<Tls>,
+    listener_tls_dir: &'a mut Option<PathBuf>,
+    peer_trust: &'a mut PeerTrust,
+    users_file: &'a mut Option<PathBuf>,
+    plain_without_tls: &'a mut bool,
+) -> Vec<Setting<'a>> {
+    vec![
+        Setting::new(
+            "security.client-tls",
+            "Whether connections of clients must be encrypted: off, optional or required; unset: \
+             security.tls",
+            "Set it to off to protect only the admin port and the peer port with TLS.",
+            maybe(client_tls, "off, optional or required"),
+        ),
+        Setting::new(
+            "security.listener-tls-dir",
+            "Directory with NAME/server.pem, server.key and ca.pem for each listener with TLS; the \
+             first listener is called client",
+            "By default, listeners use security.tls-dir. Set it for the certificates of a Kafka \
+             cluster: they are checked as Java checks them, give no role, and do not replace a \
+             login.",
+            MaybePlace(listener_tls_dir),
+        ),
+        Setting::new(
+            "security.peer-trust",
+            "Who counts as a node if this one has TLS: named, certificate or open",
+            "With named, a node has a certificate of node-ca.pem for node.walrus. With \
+             certificate, the name does not matter; but if ACLs apply and this node's own \
+             certificate is that of a super user, only super users count. With open, the peer \
+             port has no TLS and accepts everybody.",
+            parsed(peer_trust, "named, certificate or open"),
+        ),
+        Setting::new(
+            "security.users-file",
+            "File with users and passwords that this node reads at its start",
+            "By default, all users are stored in the cluster. Use a file for users that must \
+             exist before the first client connects.",
+            MaybePlace(users_file),
+        ),
+        Setting::new(
+            "security.plain-without-tls",
+            "Whether the login plain is accepted on connections without TLS",
+            "Off, because everybody on the way can read such a password. Turn it on only for \
+             clients that use SASL_PLAINTEXT with PLAIN in a network that you trust.",
+            Switch(plain_without_tls),
+        ),
+    ]
 }
 
 /// The settings about what users may do.

@@ -44,7 +44,7 @@ use crate::{
     knocks::Knocks,
     linked::ServesLinks,
     login::Identity,
-    login::{LoginError, Provider, Users},
+    login::{Gate, LoginError, Provider, Users},
     net::{
         client::Client,
         clients::Clients,
@@ -138,6 +138,8 @@ pub struct Frontend {
     pub provider: Arc<Provider>,
     /// Indexed by [`ListenerId`].
     listeners: Vec<ClientListener>,
+    /// Indexed by [`ListenerId`].
+    pub(crate) gates: Vec<Gate>,
     operators: OnceLock<Weak<dyn ServesOperators>>,
     links: OnceLock<Weak<dyn ServesLinks>>,
 }
@@ -149,6 +151,7 @@ impl Frontend {
     pub fn new(
         broker: Arc<Broker>,
         tls: Option<Arc<Acceptor>>,
+        gates: Vec<Gate>,
         provider: Arc<Provider>,
     ) -> Arc<Self> {
         let audit = Arc::new(Audit::start(&broker.config.audit, broker.identity.node));
@@ -179,6 +182,7 @@ impl Frontend {
             producer_ids: ProducerIds::default(),
             searches: Semaphore::new(SEARCHES_MAX),
             tls,
+            gates,
             provider,
             listeners: broker.config.client_listeners(),
             operators: OnceLock::new(),
@@ -440,7 +444,13 @@ impl Frontend {
         let security = Arc::clone(self.broker.metadata().security());
         let provider = Arc::clone(&self.provider);
         let now = self.broker.clock.now();
-        Users { security, cluster: self.broker.identity.cluster, provider, now }
+        let of_file = Arc::default();
+        Users { security, of_file, cluster: self.broker.identity.cluster, provider, now }
+    }
+
+    /// The same with the users that the node's file has for a listener.
+    pub fn users_at(&self, listener: ListenerId) -> Users {
+        Users { of_file: Arc::clone(&self.gates[listener.0].users), ..self.users() }
     }
 
     /// Counts a failed login, and logs it once a minute.

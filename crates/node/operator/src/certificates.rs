@@ -2,6 +2,7 @@
 //! work are never replaced by files that do not.
 
 use std::{
+    collections::BTreeMap,
     sync::{Arc, Weak},
     time::{Duration, Instant, SystemTime},
 };
@@ -13,7 +14,7 @@ use tracing::{info, warn};
 use walrus_broker::{Broker, peer::PeerTls};
 use walrus_config::{Config, Tls};
 use walrus_metadata::security::Security;
-use walrus_tls::{Acceptor, Certificate, Clients, Flaw, FlawKind, TlsError, folder};
+use walrus_tls::{Acceptor, Certificate, Checks, Clients, Flaw, FlawKind, TlsError, folder};
 
 /// The interval of the checks whether the files have changed.
 const LOOK: Duration = Duration::from_secs(30);
@@ -30,6 +31,8 @@ pub struct Certificates {
     pub server: Arc<Acceptor>,
     /// For other nodes.
     pub peers: Arc<PeerTls>,
+    /// Those of `security.listener-tls-dir`, by the names of their listeners.
+    pub listeners: BTreeMap<String, Arc<Acceptor>>,
     shared: Arc<Shared>,
 }
 
@@ -56,7 +59,8 @@ impl Certificates {
         }
         let loaded = Self {
             server: Arc::new(Acceptor::load(folder::server(dir), Clients::MayShow)?),
-            peers: Arc::new(PeerTls::load(dir, config.security.tls() == Tls::Required)?),
+            peers: Arc::new(PeerTls::load(dir, config)?),
+            listeners: of_listeners(config)?,
             shared: Arc::new(Shared { hosts: hosts(config), ..Shared::default() }),
         };
         loaded.warn();
@@ -67,10 +71,13 @@ impl Certificates {
         [&self.server, self.peers.acceptor()]
     }
 
-    /// Days until the first certificate of both chains expires.
+    fn all(&self) -> impl Iterator<Item = &Acceptor> {
+        self.both().into_iter().chain(self.listeners.values().map(Arc::as_ref))
+    }
+
+    /// Days until the first certificate of all chains expires.
     pub fn days_left(&self) -> u64 {
-        self.both()
-            .iter()
+        self.all()
             .flat_map(|identity| identity.path())
             .map(|certificate| days_left(&certificate))
             .min()
@@ -79,7 +86,7 @@ impl Certificates {
 
     /// Whether this node shows the certificate with this serial number.
     pub fn shows(&self, serial: &str) -> bool {
-        self.both().iter().any(|identity| identity.path()[0].serial == serial)
+        self.all().any(|identity| identity.path()[0].serial == serial)
     }
 
     /// Why files that have changed cannot be used. The earlier certificates are still in use.
@@ -93,7 +100,7 @@ impl Certificates {
         let of_server =
             self.server.flaws(&[]).into_iter().find(|flaw| flaw.kind != FlawKind::Chain);
         let peers = self.peers.acceptor();
-        let of_peers = || peers.flaws(&peer_names()).first().map(|flaw| named(peers, flaw));
+        let of_peers = || peers.flaws(&self.peers.names()).first().map(|flaw| named(peers, flaw));
         of_server.map(|flaw| named(&self.server, &flaw)).or_else(of_peers)
     }
 
@@ -118,7 +125,7 @@ impl Certificates {
 
     fn revoke(&self, security: &Security) {
         let serials = security.revoked_serials().map(str::to_owned).collect();
-        for identity in self.both() {
+        for identity in self.all() {
             identity.set_revoked(&serials);
         }
     }
@@ -134,7 +141,8 @@ impl Certificates {
         loop {
             let pause = if self.problem().is_some() { LOOK_AGAIN } else { LOOK };
             let _requested_or_due = timeout(pause, self.shared.requested.notified()).await;
-            let outcomes = [self.reload_server(), self.reload_peers().await];
+            let mut outcomes = vec![self.reload_server(), self.reload_peers().await];
+            outcomes.extend(self.listeners.values().map(|listener| reload_listener(listener)));
             let is_new = outcomes.contains(&Ok(true));
             let problem = outcomes.into_iter().find_map(Result::err);
             let earlier = std::mem::replace(&mut *self.shared.problem.lock(), problem.clone());
@@ -169,7 +177,7 @@ impl Certificates {
     async fn reload_peers(&self) -> Result<bool, String> {
         let old = self.peers.acceptor();
         let Some(new) = old.changed().map_err(|why| why.to_string())? else { return Ok(false) };
-        check_no_worse(old, &new, &peer_names())?;
+        check_no_worse(old, &new, &self.peers.names())?;
         let new = self.peers.with(new);
         let broker = self.shared.broker.lock().upgrade();
         if let Some(broker) = broker {
@@ -180,8 +188,13 @@ impl Certificates {
     }
 
     fn warn(&self) {
+        for identity in self.listeners.values() {
+            for flaw in identity.flaws(&[]).iter().filter(|flaw| flaw.kind == FlawKind::Dates) {
+                warn!("clients may reject this node: {}", named(identity, flaw));
+            }
+        }
         for (identity, hosts) in
-            self.both().into_iter().zip([&self.shared.hosts[..], &peer_names()])
+            self.both().into_iter().zip([&self.shared.hosts[..], &self.peers.names()])
         {
             for flaw in identity.flaws(hosts) {
                 warn!("others may reject this node: {}", named(identity, &flaw));
@@ -205,8 +218,24 @@ fn days_left(certificate: &Certificate) -> u64 {
     )
 }
 
-fn peer_names() -> [String; 1] {
-    [folder::PEER_NAME.to_owned()]
+fn of_listeners(config: &Config) -> Result<BTreeMap<String, Arc<Acceptor>>, TlsError> {
+    let mut all = BTreeMap::new();
+    let Some(dir) = &config.security.listener_tls_dir else { return Ok(all) };
+    for listener in config.client_listeners() {
+        if config.security_of(&listener).0 != Tls::Off {
+            let files = folder::server(&dir.join(&listener.name));
+            let acceptor = Acceptor::load_with(files, Clients::MayShow, Checks::AsJava)?;
+            all.insert(listener.name, Arc::new(acceptor));
+        }
+    }
+    Ok(all)
+}
+
+fn reload_listener(old: &Acceptor) -> Result<bool, String> {
+    let Some(new) = old.changed().map_err(|why| why.to_string())? else { return Ok(false) };
+    check_no_worse(old, &new, &[])?;
+    old.replace(&new);
+    Ok(true)
 }
 
 /// The flaw with the name of its file.
@@ -243,8 +272,10 @@ async fn check_others_accept(broker: &Broker, new: &PeerTls) -> Result<(), Strin
 }
 
 fn hosts(config: &Config) -> Vec<String> {
+    let is_shared = config.security.listener_tls_dir.is_none();
     let listeners = config.client_listeners().into_iter();
-    let encrypted = listeners.filter(|listener| config.security_of(listener).0 != Tls::Off);
+    let encrypted =
+        listeners.filter(|listener| is_shared && config.security_of(listener).0 != Tls::Off);
     let advertised = encrypted.filter_map(|listener| listener.advertised());
     let operators = Some(config.admin.listen()).filter(|at| !at.host.is_wildcard());
     advertised.chain(operators).map(|at| at.host.as_str().to_owned()).collect()

@@ -86,16 +86,20 @@ pub enum Exchange {
 }
 
 /// The user of an exchange, who may not exist.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug)]
 pub struct Named {
     user: String,
-    exists: bool,
+    /// What the exchange proves if it succeeds; `None` if there is no such user.
+    proof: Option<Proof>,
 }
 
 /// What a client has proved.
+#[derive(Debug)]
 pub enum Proof {
-    /// It knows the password of this user.
+    /// It knows the password that the cluster has for this user.
     Password(String),
+    /// It knows the password in `security.users-file`.
+    FilePassword(String),
     Token(Bearer),
 }
 
@@ -125,8 +129,7 @@ impl Exchange {
             Self::Plain => {
                 let malformed = || LoginError::from(ScramError::Malformed);
                 let (user, password) = plain::read(message).ok_or_else(malformed)?;
-                check_password(users, user, password).await?;
-                Ok(Step::Done(Proof::Password(user.to_owned()), Vec::new()))
+                Ok(Step::Done(check_password(users, user, password).await?, Vec::new()))
             }
             Self::OauthBearer => {
                 let bearer = users.provider.check(message, users.now).await?;
@@ -134,8 +137,8 @@ impl Exchange {
             }
             Self::Scram(mechanism) => {
                 let opening = Opening::read(mechanism, message)?;
-                let stored = users.security.credential(opening.user(), mechanism).cloned();
-                let named = Named { user: opening.user().to_owned(), exists: stored.is_some() };
+                let (stored, proof) = users.scram(opening.user(), mechanism).unzip();
+                let named = Named { user: opening.user().to_owned(), proof };
                 let stored = stored.unwrap_or_else(|| {
                     let ClusterId(secret) = users.cluster;
                     credential::of_nobody(mechanism, opening.user(), secret.as_bytes())
@@ -144,14 +147,11 @@ impl Exchange {
                 let (answer, challenge) = opening.challenge(stored, &nonce);
                 Ok(Step::Answer(Self::Challenged(mechanism, Box::new(challenge), named), answer))
             }
-            Self::Challenged(_, challenge, Named { user, exists }) => {
-                match challenge.finish(message) {
-                    Ok((user, answer)) if exists => Ok(Step::Done(Proof::Password(user), answer)),
-                    Ok(_) => Err(LoginError::Credentials { user, why: NO_USER.to_owned() }),
-                    Err(_) if !exists => {
-                        Err(LoginError::Credentials { user, why: NO_USER.to_owned() })
-                    }
-                    Err(why) => Err(LoginError::Credentials { user, why: why.to_string() }),
+            Self::Challenged(_, challenge, Named { user, proof }) => {
+                match (challenge.finish(message), proof) {
+                    (Ok((_, answer)), Some(proof)) => Ok(Step::Done(proof, answer)),
+                    (_, None) => Err(LoginError::Credentials { user, why: NO_USER.to_owned() }),
+                    (Err(why), _) => Err(LoginError::Credentials { user, why: why.to_string() }),
                 }
             }
         }
@@ -162,24 +162,27 @@ impl Exchange {
 ///
 /// # Errors
 /// [`LoginError`].
-pub async fn check_password(users: &Users, user: &str, password: Secret) -> Result<(), LoginError> {
-    let stored = Mechanism::ALL.into_iter().find_map(|mechanism| {
-        Some((mechanism, users.security.credential(user, mechanism)?.clone()))
-    });
-    let is_known = stored.is_some();
-    let (mechanism, stored) = stored.unwrap_or_else(|| {
-        let mechanism = Mechanism::ScramSha256;
-        let ClusterId(secret) = users.cluster;
-        (mechanism, credential::of_nobody(mechanism, user, secret.as_bytes()))
-    });
+pub async fn check_password(
+    users: &Users,
+    user: &str,
+    password: Secret,
+) -> Result<Proof, LoginError> {
+    let (mechanism, stored, proof) = match users.plain(user) {
+        Some((mechanism, stored, proof)) => (mechanism, stored, Some(proof)),
+        None => {
+            let mechanism = Mechanism::ScramSha256;
+            let ClusterId(secret) = users.cluster;
+            (mechanism, credential::of_nobody(mechanism, user, secret.as_bytes()), None)
+        }
+    };
     let _turn = CHECKS.acquire().await.expect("the semaphore is never closed");
     let matches =
         spawn_blocking(move || credential::matches(mechanism, &stored, password.expose()));
-    let why = match matches.await {
-        Ok(true) if is_known => return Ok(()),
-        Ok(_) if is_known => "the password is wrong".to_owned(),
-        Ok(_) => NO_USER.to_owned(),
-        Err(why) => why.to_string(),
+    let why = match (matches.await, proof) {
+        (Ok(true), Some(proof)) => return Ok(proof),
+        (Ok(false), Some(_)) => "the password is wrong".to_owned(),
+        (Ok(_), None) => NO_USER.to_owned(),
+        (Err(why), _) => why.to_string(),
     };
     Err(LoginError::Credentials { user: user.to_owned(), why })
 }

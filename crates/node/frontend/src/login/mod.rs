@@ -4,31 +4,71 @@
 //! response. `api/sasl.rs` has Kafka's requests.
 
 mod exchange;
+mod file_users;
 mod provider;
 mod session;
 
 use std::sync::Arc;
 
 use walrus_host::{random, spawn_blocking};
-use walrus_login::{Mechanism, Secret, credential};
+use walrus_login::{Credential, Mechanism, Secret, credential};
 use walrus_security::{Change, Security};
+use walrus_tls::Acceptor;
 use walrus_types::{ClusterId, TimestampMs};
 
 pub use self::{
     exchange::{Exchange, LoginError, Proof, Step, check_password},
+    file_users::FileUsers,
     provider::Provider,
     session::{Identity, Session, is_administrator, issued_role, role_of},
 };
+
+/// What one listener has of its own.
+#[derive(Debug, Clone)]
+pub struct Gate {
+    /// Its certificates in `security.listener-tls-dir`.
+    pub tls: Option<Arc<Acceptor>>,
+    pub users: Arc<FileUsers>,
+}
 
 /// The users of the cluster when a message of a login arrives.
 #[derive(Debug, Clone)]
 pub struct Users {
     pub security: Arc<Security>,
+    /// Those that only this node knows, at the listener of the login.
+    pub of_file: Arc<FileUsers>,
     /// Makes up credentials for users who do not exist.
     pub cluster: ClusterId,
     /// Has the users who log in with a token.
     pub provider: Arc<Provider>,
     pub now: TimestampMs,
+}
+
+impl Users {
+    /// The credential of a user for SCRAM, and what a login with it proves. A password in the
+    /// cluster replaces that of the file, so that it can be changed while the node runs.
+    fn scram(&self, user: &str, mechanism: Mechanism) -> Option<(Credential, Proof)> {
+        if let Some(stored) = self.security.credential(user, mechanism) {
+            return Some((stored.clone(), Proof::Password(user.to_owned())));
+        }
+        let stored = self.of_file.scram.get(&(user.to_owned(), mechanism))?;
+        Some((stored.clone(), Proof::FilePassword(user.to_owned())))
+    }
+
+    /// The same for a password that the client sends as it is.
+    fn plain(&self, user: &str) -> Option<(Mechanism, Credential, Proof)> {
+        if !self.of_file.plain.is_empty() {
+            let stored = self.of_file.plain.get(user)?.clone();
+            return Some((file_users::FOR_PLAIN, stored, Proof::FilePassword(user.to_owned())));
+        }
+        let mut all = Vec::new();
+        for mechanism in Mechanism::ALL {
+            all.extend(
+                self.scram(user, mechanism).map(|(stored, proof)| (mechanism, stored, proof)),
+            );
+        }
+        all.into_iter().min_by_key(|(.., proof)| matches!(proof, Proof::FilePassword(_)))
+    }
 }
 
 /// The digest of a token, which is all that the cluster stores of it.

@@ -51,6 +51,12 @@ impl Identity {
         Some(Self { principal: user(&name).into(), role, has_password: false })
     }
 
+    /// The same for a listener whose certificates come from the CA of a Kafka cluster. That CA knows
+    /// nothing of roles, so an organisation gives none.
+    pub fn of_subject(certificate: &Certificate, rules: &PrincipalRules) -> Option<Self> {
+        Some(Self::of_user(&rules.apply(&certificate.subject)?))
+    }
+
     /// Whether the user can be deleted in the cluster.
     pub fn has_password(&self) -> bool {
         self.has_password
@@ -119,6 +125,8 @@ pub fn role_of(config: &SecurityConfig, security: &Security, principal: &str) ->
 pub struct Session {
     logins: Logins,
     is_encrypted: bool,
+    /// Whether PLAIN is offered although others can read the password.
+    plain_without_tls: bool,
     identity: Identity,
     /// Whether the client has logged in with SASL or a certificate.
     is_known: bool,
@@ -137,6 +145,7 @@ impl Session {
         Self {
             logins,
             is_encrypted,
+            plain_without_tls: false,
             is_known: shown.is_some(),
             identity: shown.unwrap_or_else(Identity::nobody),
             exchange: None,
@@ -145,6 +154,11 @@ impl Session {
             expires: None,
             seen: None,
         }
+    }
+
+    /// A new connection without TLS.
+    pub fn readable(logins: Logins, security: &SecurityConfig) -> Self {
+        Self { plain_without_tls: security.plain_without_tls, ..Self::new(logins, false, None) }
     }
 
     pub fn identity(&self) -> &Identity {
@@ -171,27 +185,27 @@ impl Session {
         self.is_encrypted
     }
 
-    /// The logins that the client can begin. Neither a password nor a token is accepted where others
-    /// can read it.
+    /// The logins that the client can begin. A token is never accepted where others can read it, and
+    /// a password only with `security.plain-without-tls`.
     pub fn offers(&self) -> Vec<Exchange> {
-        let scram = Mechanism::ALL.map(|mechanism| (Login::Scram, Exchange::Scram(mechanism)));
-        let readable =
-            [(Login::Plain, Exchange::Plain), (Login::OauthBearer, Exchange::OauthBearer)];
-        let mut all = Vec::from(scram);
-        if self.is_encrypted {
-            all.extend(readable);
+        let mut all = Vec::new();
+        for mechanism in Mechanism::ALL {
+            if self.logins.has_scram(mechanism) {
+                all.push(Exchange::Scram(mechanism));
+            }
         }
-        all.into_iter()
-            .filter(|(login, _)| self.logins.has(*login))
-            .map(|(_, exchange)| exchange)
-            .collect()
+        if self.logins.has(Login::Plain) && (self.is_encrypted || self.plain_without_tls) {
+            all.push(Exchange::Plain);
+        }
+        if self.logins.has(Login::OauthBearer) && self.is_encrypted {
+            all.push(Exchange::OauthBearer);
+        }
+        all
     }
 
     /// False on a listener that is for tokens only.
     pub fn accepts_passwords(&self) -> bool {
-        !self.logins.are_required()
-            || self.logins.has(Login::Scram)
-            || self.logins.has(Login::Plain)
+        !self.logins.are_required() || self.logins.have_password()
     }
 
     /// Whether a login may begin now.
@@ -222,6 +236,7 @@ impl Session {
     ) -> Result<(), LoginError> {
         let (name, valid, has_password) = match proof {
             Proof::Password(name) => (name, session_max, true),
+            Proof::FilePassword(name) => (name, session_max, false),
             Proof::Token(Bearer { user, valid }) => {
                 (user, Some(session_max.unwrap_or(TOKEN_SESSION_MAX).min(*valid)), false)
             }

@@ -27,9 +27,11 @@ pub(crate) async fn begin(
     peer: SocketAddr,
 ) -> Option<(Stream, Session)> {
     let (tls, logins) = frontend.security_of(listener);
-    let acceptor = match &frontend.tls {
+    let security = &frontend.broker.config.security;
+    let own_acceptor = frontend.gates[listener.0].tls.as_ref();
+    let acceptor = match own_acceptor.or(frontend.tls.as_ref()) {
         Some(acceptor) if tls != Tls::Off => acceptor,
-        _ => return Some((stream.into(), Session::new(logins, false, None))),
+        _ => return Some((stream.into(), Session::readable(logins, security))),
     };
     let mut first = [0];
     if !matches!(timeout(HANDSHAKE_MAX, stream.peek(&mut first)).await, Ok(Ok(1))) {
@@ -46,11 +48,23 @@ pub(crate) async fn begin(
         if shown.is_none() {
             note_foreign(frontend, &stream, peer);
         }
-        let shown = shown.and_then(|shown| identify(frontend, &shown, peer));
+        let shown = match shown {
+            // As in Kafka, a listener with SASL takes the user from the login alone.
+            Some(_) if own_acceptor.is_some() && logins.are_required() => None,
+            Some(shown) => {
+                let identity = identify(frontend, &shown, own_acceptor.is_none(), peer);
+                // Otherwise the client would get in as ANONYMOUS, where a certificate is required.
+                if identity.is_none() && clients == Clients::MustShow && !logins.are_required() {
+                    return None;
+                }
+                identity
+            }
+            None => None,
+        };
         return Some((stream, Session::new(logins, true, shown)));
     }
     if tls == Tls::Optional {
-        return Some((stream.into(), Session::new(logins, false, None)));
+        return Some((stream.into(), Session::readable(logins, security)));
     }
     // Not a byte is sent: the client would read an alert of TLS as the length of a response.
     frontend.broker.metrics.handshake_failed();
@@ -83,9 +97,18 @@ fn note_foreign(frontend: &Frontend, stream: &Stream, peer: SocketAddr) {
 }
 
 /// The owner of a certificate. Without one the client has not logged in, and still can with SASL.
-fn identify(frontend: &Frontend, shown: &Certificate, peer: SocketAddr) -> Option<Identity> {
-    let identity =
-        Identity::of_certificate(shown, &frontend.broker.config.security.principal_rules);
+fn identify(
+    frontend: &Frontend,
+    shown: &Certificate,
+    has_roles: bool,
+    peer: SocketAddr,
+) -> Option<Identity> {
+    let rules = &frontend.broker.config.security.principal_rules;
+    let identity = if has_roles {
+        Identity::of_certificate(shown, rules)
+    } else {
+        Identity::of_subject(shown, rules)
+    };
     if identity.is_none() {
         let why = "no rule of security.principal-rules matches the name in the certificate".into();
         let why = LoginError::Credentials { user: shown.subject.clone(), why };

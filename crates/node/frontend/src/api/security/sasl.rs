@@ -119,11 +119,11 @@ pub(crate) async fn by_password(
     let checked = if !client.session.accepts_passwords() {
         Err(LoginError::NoPasswords)
     } else if client.session.is_encrypted() {
-        login::check_password(&frontend.users(), user, password).await
+        login::check_password(&frontend.users_at(client.local.listener), user, password).await
     } else {
         Err(LoginError::Readable)
     };
-    match checked.and_then(|()| finish(frontend, client, &Proof::Password(user.into()))) {
+    match checked.and_then(|proof| finish(frontend, client, &proof)) {
         Ok(()) => {
             succeeded(frontend, client, "AUTH");
             Ok(())
@@ -163,7 +163,7 @@ async fn advance(
 ) -> Result<Vec<u8>, LoginError> {
     let exchange = client.session.exchange().ok_or(LoginError::State)?;
     let mechanism = exchange.name();
-    let outcome = match exchange.advance(&frontend.users(), message).await {
+    let outcome = match exchange.advance(&frontend.users_at(client.local.listener), message).await {
         Ok(Step::Answer(exchange, answer)) => {
             client.session.goes_on(exchange);
             return Ok(answer);
