@@ -26,9 +26,9 @@ fn the_settings_go_to_standard_output_and_what_is_left_out_to_standard_error() {
 
 #[test]
 fn a_failure_prints_no_settings() {
-    for (argument, expected) in [("--variables", "KAFKA_SUPER_USERS"), ("missing", "\"missing\"")] {
+    for (argument, expected) in [("--variables", "KAFKA_NODE_ID"), ("missing", "\"missing\"")] {
         let mut command = walrusd(&["config", "import", argument]);
-        let outcome = process::run(command.env("KAFKA_SUPER_USERS", "User:a")).unwrap();
+        let outcome = process::run(command.env("KAFKA_NODE_ID", "a")).unwrap();
         assert_eq!((outcome.status, outcome.out.as_str()), (2, ""));
         assert!(outcome.err.contains(expected) && outcome.err.contains("next: "), "{outcome:?}");
     }
@@ -70,4 +70,34 @@ fn three_nodes_with_the_variables_of_a_kafka_quorum_form_one_cluster_with_its_id
         let cluster = node.get("admin", "/v1/cluster").to_string();
         assert!(cluster.contains(CLUSTER_ID), "{cluster}");
     }
+}
+
+#[test]
+fn a_file_in_latin_1_is_read_as_java_reads_it() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(file.path(), b"# f\xfcr uns\nbroker.rack=K\xf6ln\n").unwrap();
+    let outcome = process::run(walrusd(&["config", "import"]).arg(file.path())).unwrap();
+    assert!(outcome.text().unwrap().contains("Köln"));
+}
+
+#[test]
+fn a_promise_that_a_node_has_run_without_is_a_finding_until_it_is_removed() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("node.yaml");
+    let import = |cleaner: &str, unkept: &str| {
+        let mut import = walrusd(&["config", "import", "--variables"]);
+        import.env("KAFKA_LOG_DIRS", dir.path()).env("KAFKA_LISTENERS", "PLAINTEXT://127.0.0.1:0");
+        import.env("KAFKA_LOG_CLEANER_ENABLE", cleaner).env("WALRUS_UNKEPT_PROMISES", unkept);
+        process::run(&mut import).unwrap()
+    };
+    let health_with = |settings: process::Outcome| {
+        fs::write(&file, settings.text().unwrap()).unwrap();
+        let node = Node::spawn(walrusd(&["--dev", "--config"]).arg(&file)).ready();
+        node.get("admin", "/v1/health").to_string()
+    };
+    assert_eq!(import("false", "").status, 2);
+    assert!(health_with(import("true", "the volume")).contains("does not obey the volume"));
+    assert!(health_with(import("false", "")).contains("does not obey KAFKA_LOG_CLEANER_ENABLE"));
+    assert!(!health_with(import("true", "")).contains("promise_not_kept"));
+    assert_eq!(import("false", "").status, 2);
 }

@@ -69,8 +69,11 @@ pub(super) struct Listeners {
     /// The first one becomes the section `client`.
     pub(super) clients: Vec<Listener>,
     pub(super) controller: Option<Listener>,
+    /// In upper case, even if this node lacks these listeners.
+    pub(super) controller_names: Vec<String>,
     inter_broker: String,
-    /// The listeners for brokers and controllers that are not PLAINTEXT, even if this node lacks them.
+    /// The listeners for brokers and controllers that are not PLAINTEXT, even if this node lacks
+    /// them. Those for controllers come first.
     pub(super) protected_between_nodes: Vec<(String, Protocol)>,
     /// What the addresses to bind were made from.
     pub(super) origin: String,
@@ -79,6 +82,18 @@ pub(super) struct Listeners {
 }
 
 impl Listeners {
+    /// The name that one of `clients` has in the node.
+    pub(super) fn name_in_node(&self, index: usize) -> String {
+        let Listener { name, protocol, .. } = &self.clients[index];
+        if index == 0 {
+            CLIENT.into()
+        } else if name.eq_ignore_ascii_case(CLIENT) {
+            format!("{name}_{}", protocol.name())
+        } else {
+            name.clone()
+        }
+    }
+
     /// The listener by which Kafka's brokers reach this one.
     pub(super) fn inter_broker(&self) -> Option<&Listener> {
         self.clients.iter().find(|listener| listener.name == self.inter_broker)
@@ -122,6 +137,7 @@ pub(super) fn read(translation: &mut Translation) -> Listeners {
     }
     let protected_between_nodes = protected(controllers.iter().chain([&inter_broker]), &protocols);
     let mut listeners = Listeners {
+        controller_names: controllers.clone(),
         inter_broker,
         protected_between_nodes,
         origin,
@@ -296,13 +312,9 @@ pub(super) fn set(
     }
     let mut further = Vec::new();
     for (index, listener) in clients.iter().enumerate().skip(1) {
-        let mut name = listener.name.clone();
-        if name.eq_ignore_ascii_case(CLIENT) {
-            name = format!("{name}_{}", listener.protocol.name());
-        }
         let protection = protections.get(index);
         let listener = ClientListener {
-            name,
+            name: listeners.name_in_node(index),
             bind: listener.bind.clone(),
             advertise: listener.advertise.clone(),
             tls: protection.map(|protection| protection.tls),

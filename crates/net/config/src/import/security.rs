@@ -1,13 +1,12 @@
-//! TLS, SASL and ACLs. No translation opens what Kafka had closed.
+//! TLS, SASL and ACLs of a `server.properties`. No translation opens what Kafka had closed.
 //!
-//! Certificates and users have other forms here, and cannot be translated. The settings from a file
-//! require them all the same, so that the node does not start, or nobody logs in, until the user
-//! has added them. Variables with security settings are rejected.
+//! Certificates and users are not imported, because the file may come from another machine. The
+//! settings require them all the same, so that the node does not start, or nobody logs in, until
+//! the user has added them.
 
 use super::{
     listeners::{self, Listener, Listeners, Protection, Protocol, words},
-    reasons,
-    translation::{Input, Translation},
+    translation::Translation,
 };
 use crate::{ClientAuth, Login, Logins, Tls};
 
@@ -16,53 +15,8 @@ const TLS_DIR: &str = "/etc/walrus/tls";
 
 /// Sets the ports for clients with their protection.
 pub(super) fn translate(translation: &mut Translation, listeners: &Listeners) {
-    let protections = match translation.input {
-        Input::File => protect(translation, listeners),
-        Input::Variables => {
-            reject_all(translation, listeners);
-            Vec::new()
-        }
-    };
+    let protections = protect(translation, listeners);
     listeners::set(translation, listeners, &protections);
-}
-
-fn reject_all(translation: &mut Translation, listeners: &Listeners) {
-    let mut found = Vec::new();
-    for listener in listeners.clients.iter().chain(&listeners.controller) {
-        if listener.protocol != Protocol::Plaintext {
-            let protocol = listener.protocol.name();
-            found.push(format!("{} ({} uses {protocol})", listeners.origin, listener.name));
-        }
-    }
-    if found.is_empty() {
-        for (name, protocol) in &listeners.protected_between_nodes {
-            found.push(format!("the listener {name} between nodes (it uses {})", protocol.name()));
-        }
-    }
-    for (name, label) in &translation.given.conflicts {
-        // The value that has lost may be the one with the protection.
-        if name.contains("listener") || reasons::is_about_security(name) {
-            found.push(format!("{label} (another variable sets {name} too)"));
-        }
-    }
-    for (name, entry) in &translation.given.entries {
-        let turns_off =
-            ["PLAINTEXT", "none"].iter().any(|off| entry.value.eq_ignore_ascii_case(off));
-        if reasons::is_about_security(name) && !turns_off {
-            found.push(entry.label.clone());
-        } else if entry.value.contains("java.security.auth.login.config") {
-            found.push(format!("{} (it names a JAAS file)", entry.label));
-        }
-    }
-    if !found.is_empty() {
-        translation.reject(
-            &found.join(", "),
-            "security settings are not translated, and without them everybody could read and \
-             write everything",
-            "remove them and use PLAINTEXT listeners; to secure the node, set WALRUS_TLS_DIR and \
-             WALRUS_LOGIN (docs/security.md)",
-        );
-    }
 }
 
 fn protect(translation: &mut Translation, listeners: &Listeners) -> Vec<Protection> {
