@@ -114,8 +114,13 @@ fn text(config: &Config, started: &Started<'_>) -> String {
 
 fn first_commands(config: &Config, client: Option<SocketAddr>) -> String {
     let mut text = String::new();
-    if let Some(dir) = &config.security.tls_dir {
+    let security = &config.security;
+    if let Some(dir) = &security.tls_dir {
         let dir = dir.display();
+        // The administrator's certificate counts only at the admin port of such a node.
+        if security.client_tls() == Tls::Off || security.listener_tls_dir.is_some() {
+            return format!("try\n  walrusctl --tls-dir {dir} cluster health\n");
+        }
         text += &format!(
             "try\n  walrusctl --tls-dir {dir} topic create greetings\n  \
              echo hello | walrusctl --tls-dir {dir} produce greetings\n"

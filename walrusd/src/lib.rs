@@ -39,6 +39,7 @@ pub mod reload;
 mod removed;
 mod requests;
 mod running;
+pub mod secrets;
 pub mod server;
 pub mod shutdown;
 pub mod startup;

@@ -23,8 +23,8 @@ use walrus_broker::{
     runtimes::Runtimes,
     tasks::Tasks,
 };
-use walrus_config::Config;
-use walrus_frontend::login::Provider;
+use walrus_config::{Config, PeerTrust};
+use walrus_frontend::login::{Gate, Provider};
 use walrus_host::process;
 use walrus_metadata::FeatureLevel;
 use walrus_operator::{Operator, certificates::Certificates};
@@ -32,7 +32,7 @@ use walrus_types::planted;
 
 use crate::{
     admin::{AdminServer, Health, Hooks, Policy},
-    assembly::{Process, assemble},
+    assembly::{Process, assemble, gates},
     banner,
     data_dir::DataDir,
     dev, exposure, founding, key_set,
@@ -107,6 +107,7 @@ pub async fn live(
     let systemd = Systemd::from_env();
     tokio::spawn(systemd.clone().feed_watchdog());
     let certificates = Certificates::load(&config)?;
+    let gates = gates(&config, certificates.as_ref())?;
     let provider = key_set::start(&config.oauth).await?;
     let reloader = Reloader::new(&config, systemd.clone(), certificates.clone(), &provider);
     let signals = Signals::install().and_then(|all| all.with_hangup(reloader));
@@ -120,6 +121,7 @@ pub async fn live(
         config: &config,
         metrics: &metrics,
         certificates: certificates.as_ref(),
+        gates: &gates,
         provider: &provider,
         systemd: &systemd,
         runtimes: &runtimes,
@@ -169,6 +171,7 @@ struct Lasting<'a> {
     config: &'a Arc<Config>,
     metrics: &'a Metrics,
     certificates: Option<&'a Certificates>,
+    gates: &'a [Gate],
     provider: &'a Arc<Provider>,
     systemd: &'a Systemd,
     runtimes: &'a Runtimes,
@@ -176,7 +179,8 @@ struct Lasting<'a> {
 }
 
 async fn serve(lasting: Lasting<'_>, begun: Instant, signals: &mut Signals) -> Result<Ended> {
-    let Lasting { config, metrics, certificates, provider, systemd, runtimes, observer } = lasting;
+    let Lasting { config, metrics, certificates, gates, provider, systemd, runtimes, observer } =
+        lasting;
     if !config.cluster.expects_others() && !config.cluster.new {
         founding::check(&config.node.data_dir, config.node.id)?;
     }
@@ -191,12 +195,9 @@ async fn serve(lasting: Lasting<'_>, begun: Instant, signals: &mut Signals) -> R
     }
 
     let addresses = (ports.peer(config), ports.addresses(config, admin.address()));
-    let peer_port = PeerPort::open(
-        ports.peers,
-        who(config, &data_dir),
-        certificates.map(|all| Arc::clone(&all.peers)),
-        runtimes.clone(),
-    );
+    let is_open = config.security.peer_trust == PeerTrust::Open;
+    let peer_tls = if is_open { None } else { certificates.map(|all| Arc::clone(&all.peers)) };
+    let peer_port = PeerPort::open(ports.peers, who(config, &data_dir), peer_tls, runtimes.clone());
     let clock = Clock::start();
     let time = Timekeeper::start(clock, data_dir.path());
     let mut startup = Startup::new(
@@ -211,8 +212,15 @@ async fn serve(lasting: Lasting<'_>, begun: Instant, signals: &mut Signals) -> R
         Ok(ControlFlow::Continue(opened)) => {
             let metrics = metrics.clone();
             let admin_port = admin.address().port();
-            let process =
-                Process { config, metrics, tasks: &tasks, admin_port, certificates, provider };
+            let process = Process {
+                config,
+                metrics,
+                tasks: &tasks,
+                admin_port,
+                certificates,
+                gates,
+                provider,
+            };
             let (operator, scheduled) = assemble(process, clock, time, opened, &peer_port);
             observer(&operator);
             let running = Running { operator, scheduled, data_dir, health, tasks, begun };
