@@ -19,6 +19,12 @@ use crate::{
 
 /// Runs a command line. Its first word is the name of the program.
 pub fn run(words: &[OsString]) -> ExitCode {
+    // These tools have command lines of their own, in which the global options mean other things.
+    if let [_program, command, tool @ ..] = words
+        && command == "compat"
+    {
+        return walrus_compat::run(&texts(tool));
+    }
     let mut root = help::short();
     let matches = match root.try_get_matches_from_mut(words) {
         Ok(matches) => matches,

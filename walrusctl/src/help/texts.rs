@@ -108,4 +108,7 @@ topics, records and offsets also accept --bootstrap-server with a Kafka port.
 
 consume accepts --from-beginning, --offset, --max-messages and
 --isolation-level, and produce accepts --compression-codec. For other common
-flags of Kafka's tools, the error names the flag or the command to use.";
+flags of Kafka's tools, the error names the flag or the command to use.
+
+walrusctl compat TOOL runs one of Kafka's scripts or Redpanda's rpk, with its
+own flags and output, through a Kafka port. See walrusctl compat --help.";

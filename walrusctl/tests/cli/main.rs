@@ -7,6 +7,7 @@ mod bucket;
 mod changes;
 mod client;
 mod cluster;
+mod compat;
 mod completions;
 mod context;
 mod defaults;
