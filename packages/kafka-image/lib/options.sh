@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Command lines in the style of Kafka's tools. A script sets `usage`, and then calls `parse_options`.
+# Errors, and the command lines of the scripts that need no broker. A script sets `usage`, and then calls `parse_options`.
 
 tool=$(basename "$0" .sh)
 usage=
@@ -71,13 +71,6 @@ parse_options() {
     done
 }
 
-require() {
-    local name
-    for name in "$@"; do
-        [ -n "${given[$name]-}" ] || fail_usage "$name is required"
-    done
-}
-
 # allow_only ACTION OPTION...: rejects the options that would have no effect on ACTION.
 allow_only() {
     local name
@@ -86,27 +79,7 @@ allow_only() {
     done
 }
 
-reject_operands() {
-    [ ${#operands[@]} = 0 ] || fail_usage "unexpected argument ${operands[0]}"
-}
-
 # require_number WHAT VALUE. Leading zeros are rejected because the shell would read them as octal.
 require_number() {
     [[ $2 =~ ^(0|[1-9][0-9]{0,8})$ ]] || fail_usage "$1 must be a number, but is '$2'"
-}
-
-# read_properties OPTION KNOWN...: adds the NAME=VALUE pairs of OPTION to `given`, each under its NAME.
-read_properties() {
-    local option=$1 pair
-    shift
-    has "$option" || return 0
-    while IFS= read -r pair; do
-        [[ $pair = *=* && " $* " = *" ${pair%%=*} "* ]] || fail_usage "$option ${pair%%=*} is not supported"
-        given[${pair%%=*}]=${pair#*=}
-    done <<<"${given[$option]}"
-}
-
-is_true() {
-    local value=${given[$1]-}
-    [ "${value,,}" = true ]
 }

@@ -1,0 +1,46 @@
+# shellcheck shell=bash
+# What the start scripts of both images share. It needs options.sh.
+
+SETTINGS=/tmp/walrusd.yaml
+# kafka-storage leaves the values of --add-scram here, one on each line.
+# shellcheck disable=SC2034
+SCRAM_USERS=/tmp/walrus-scram-users
+
+# node_setting NAME [SECTION]: prints one of the translated settings. The default section is `node`.
+node_setting() {
+    sed -n "/^${2:-node}:/,/^[a-z]/s/^  $1: \"\?\([^\"]*\)\"\?  #.*/\1/p" "$SETTINGS"
+}
+
+# Docker creates the source of a bind mount as root, so a wrong owner is a frequent mistake.
+check_owner() {
+    local directory=$1 user
+    while [ ! -e "$directory" ]; do
+        directory=$(dirname "$directory")
+    done
+    if [ ! -w "$directory" ] || [ ! -x "$directory" ]; then
+        user=$(id -u)
+        fail "user $user cannot write to $directory, which belongs to user $(stat -c %u "$directory")" \
+            "run chown -R $user on the mounted directory of the host, or give the service user: root"
+    fi
+}
+
+# Prints their names. Some, like KAFKA_..._SCRAM-SHA-512_..., are not variables of the shell.
+kafka_variables() {
+    local name
+    while IFS='=' read -r -d '' name _; do
+        if [[ $name = KAFKA_* ]]; then
+            echo "$name"
+        fi
+    done < <(env -0)
+}
+
+# exec_node [VARIABLE]...: runs walrusd with the translated settings, and without these variables. It would take
+# those of Kafka for a mistake, so they are removed too.
+exec_node() {
+    local name removed=()
+    for name in "$@" $(kafka_variables); do
+        removed+=(-u "$name")
+    done
+    # Listeners without TLS are what the settings ask for, so the node need not warn of them.
+    exec env "${removed[@]}" walrusd --insecure --config "$SETTINGS"
+}
