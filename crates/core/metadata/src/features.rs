@@ -214,6 +214,14 @@ pub enum Feature {
     UnderscoreTopics,
     /// Nodes know the dynamic setting `cluster.name`.
     ClusterName,
+    /// A partition remembers the nodes to which it returns, and its old segments follow it when it
+    /// moves for good.
+    Homes,
+    /// Nodes know `topics.deletion`, and the settings for the replicas of internal topics. They also
+    /// apply `max.decompressed.message.bytes` and `cordoned.log.dirs`.
+    TopicSafeguards,
+    /// A node that registers without a client port gets no segments.
+    ControllerOnly,
 }
 
 impl Feature {
@@ -274,6 +282,9 @@ impl Feature {
             | Self::JoinedAppends
             | Self::SecondSite
             | Self::UnderscoreTopics
+            | Self::Homes
+            | Self::TopicSafeguards
+            | Self::ControllerOnly
             | Self::ClusterName => FeatureLevel(5),
         }
     }

@@ -23,6 +23,7 @@ mod encoding;
 mod epochs;
 pub mod features;
 mod gap;
+mod home;
 pub mod journal;
 pub mod limits;
 pub mod link;

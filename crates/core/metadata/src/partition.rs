@@ -78,6 +78,8 @@ pub struct Chain {
     pub(crate) assignment: Option<Arc<Assignment>>,
     /// While there is an assignment too, both name the same nodes.
     pub(crate) pin: Option<Arc<Pin>>,
+    /// As the last roll has left it; [`Metadata::home`](crate::Metadata::home) has what still holds.
+    pub(crate) home: Arc<[ReplicaId]>,
     pub(crate) compaction: Option<Arc<Compaction>>,
     pub(crate) inherited: Arc<[Inherited]>,
     pub(crate) inherited_state: Option<Arc<[u8]>>,
@@ -100,6 +102,7 @@ impl Chain {
             unconfirmed: Map::default(),
             assignment: None,
             pin: None,
+            home: Arc::default(),
             compaction: None,
             inherited: Arc::default(),
             inherited_state: None,

@@ -91,6 +91,9 @@ type Pins = Vec<(TopicPartition, Pin)>;
 /// Follows the deletions, unless it is empty. [`SitesImage`] follows it in the same way.
 type GivenUpImage = Vec<(TopicPartition, Vec<GivenUp>)>;
 
+/// Follows [`SitesImage`], unless it is empty.
+type Homes = Vec<(TopicPartition, Vec<ReplicaId>)>;
+
 /// Why a snapshot was refused.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
@@ -241,7 +244,13 @@ impl Metadata {
             given_up.push((id, chain.given_up.to_vec()));
         }
         let sites = self.sites_image();
-        if sites != SitesImage::default() {
+        let mut homes = Homes::new();
+        for (id, chain) in self.partitions().filter(|(_, chain)| !chain.home.is_empty()) {
+            homes.push((id, chain.home.to_vec()));
+        }
+        if !homes.is_empty() {
+            extended(Vec::new(), &(pins, deletions, given_up, sites, homes))
+        } else if sites != SitesImage::default() {
             extended(Vec::new(), &(pins, deletions, given_up, sites))
         } else if !given_up.is_empty() {
             extended(Vec::new(), &(pins, deletions, given_up))
@@ -295,6 +304,13 @@ impl Metadata {
     fn set_given_up(&mut self, image: GivenUpImage) -> Option<()> {
         for (id, given_up) in image {
             self.partition_mut(id)?.given_up = given_up.into();
+        }
+        Some(())
+    }
+
+    fn set_homes(&mut self, homes: Homes) -> Option<()> {
+        for (id, home) in homes {
+            self.partition_mut(id)?.home = home.into();
         }
         Some(())
     }
@@ -359,7 +375,8 @@ impl Metadata {
         let (pins, rest): (Pins, _) = optional(rest)?;
         let (deletions, rest): (deletions::Image, _) = optional(rest)?;
         let (given_up, rest): (GivenUpImage, _) = optional(rest)?;
-        let sites: SitesImage = whole(optional(rest)?)?;
+        let (sites, rest): (SitesImage, _) = optional(rest)?;
+        let homes: Homes = whole(optional(rest)?)?;
         let security = Arc::new(security.with_revoked(revoked));
         let quotas = Arc::new(quotas);
         let bucket = bucket.map(Arc::new);
@@ -400,6 +417,7 @@ impl Metadata {
         state.set_given_up(given_up).ok_or(SnapshotError::Broken("a gap has no partition"))?;
         state.schemas = Arc::new(Schemas::from_image(schemas).map_err(SnapshotError::Broken)?);
         state.set_sites(sites).ok_or(SnapshotError::Broken("a demoted topic has no link"))?;
+        state.set_homes(homes).ok_or(SnapshotError::Broken("a home has no partition"))?;
         state.verify().map_err(SnapshotError::Broken)?;
         Ok(state)
     }

@@ -54,6 +54,7 @@ impl Metadata {
         let stores = Arc::clone(&next.replicas);
         let before = self.features.allows(Feature::Leaderships).then(|| open.clone());
         let keeps_absent = self.features.allows(Feature::Cuts);
+        let home = self.home_before_roll(partition, &next);
         let partition = self.partition_mut(of).expect("it was looked up above");
         let sealed_key = partition.open.key;
         let stays = partition.roll(roll.sealed, &roll.coverage, next);
@@ -71,6 +72,7 @@ impl Metadata {
         if partition.linked.is_some() {
             self.check_linked_partition(of);
         }
+        self.set_home(of, &home);
         if leads != was || stores != stored {
             self.closed(was, &stored);
             self.opened(leads, &stores);

@@ -31,6 +31,8 @@ mod rules_epochs;
 #[cfg(test)]
 mod rules_fences;
 #[cfg(test)]
+mod rules_homes;
+#[cfg(test)]
 mod rules_nodes;
 #[cfg(test)]
 mod rules_operations;
