@@ -12,8 +12,10 @@
 //! - A replica that is away for less stays and catches up, unless the live ones cannot reach the
 //!   write quorum with it: then the replica set gets smaller (M5).
 //! - Missing replicas are added from the active nodes: first those that reach the others, then
-//!   those in other racks, then those with room on their disks, then those with the fewest open
-//!   segments (M13).
+//!   those of the partition's home, those in other racks, those with room on their disks, and those
+//!   with the fewest open segments (M13).
+//! - A node that only stands in for an absent one leads last, and leaves when that one returns
+//!   (L27).
 //! - The balance exchanges a replica whose rack has more of them than need be, or whose disk is
 //!   tight.
 //! - The metadata rejects fewer than min(replication factor, active nodes) replicas, so unsuitable
@@ -38,6 +40,7 @@ mod create;
 mod lead;
 mod load;
 mod nodes;
+mod old_data;
 mod replicas;
 mod why;
 
@@ -48,6 +51,7 @@ pub use balance::{Cause, LedSegment, Move, rebalance};
 pub use create::{NewPartitions, create};
 pub use load::{Fullness, Traffic};
 pub use nodes::{Availability, Node, Nodes};
+pub use old_data::{FOLLOWED_WHOLE_MAX, OldData, must_follow};
 pub use why::{Blemish, Join, Lead, Leave, Why};
 
 /// A replica whose node was silent for this time is replaced by a roll. One that returns sooner
@@ -89,6 +93,18 @@ pub struct Previous<'a> {
     /// sealed. They copy the rest by themselves, and lead only if no other replica can or if they
     /// led it.
     pub short: &'a [NodeId],
+    /// The replicas to which the partition returns; empty if it is at home.
+    pub home: &'a [ReplicaId],
+}
+
+impl Previous<'_> {
+    fn is_home(&self, node: NodeId) -> bool {
+        self.home.iter().any(|replica| replica.node == node)
+    }
+
+    fn is_stand_in(&self, node: NodeId) -> bool {
+        !self.home.is_empty() && !self.is_home(node)
+    }
 }
 
 /// A partition whose next segment is placed.

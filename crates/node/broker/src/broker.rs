@@ -396,6 +396,7 @@ impl Broker {
         let policy = if stays { LeaderPolicy::Keep } else { policy };
         let members = chain.open().replicas.to_vec();
         let assigned = nodes::assigned(&metadata, chain);
+        let home = metadata.home(chain);
         let request = placement::Request {
             partition: id.partition,
             target: usize::from(topic.factor_of(chain)).max(1),
@@ -404,6 +405,7 @@ impl Broker {
                 replicas: &members,
                 leader: chain.open().leader.node,
                 short: &[],
+                home: &home,
             }),
             policy,
             occasion,

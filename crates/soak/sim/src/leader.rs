@@ -508,6 +508,7 @@ impl World {
         let known = self.raft.at(self.nodes[at].memory.applied);
         let assigned = known.assigned(known.partition(chain.id).unwrap());
         let assigned: Vec<NodeId> = assigned.iter().map(|member| member.node).collect();
+        let home = known.home(known.partition(chain.id).unwrap());
         let policies = [LeaderPolicy::LeastLoaded, LeaderPolicy::Rotate, LeaderPolicy::Keep];
         let policy = match &self.playbook {
             Some(playbook) if playbook.moves.contains(&seg.part) => LeaderPolicy::Rotate,
@@ -522,6 +523,7 @@ impl World {
                 replicas: &record.open.replicas,
                 leader: record.writer.node,
                 short,
+                home: &home,
             }),
             policy,
             occasion,

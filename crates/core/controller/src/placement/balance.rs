@@ -1,6 +1,7 @@
 //! Which open segments should roll so that leaderships and replicas are where they belong: not on
 //! nodes that drain or are gone, as many as the replication factor, spread over racks, and even. A
-//! new node gets its share this way, without any copying.
+//! new node gets its share this way. Moves after which old data is copied come last:
+//! `balance/exchange.rs`.
 //!
 //! The result is ordered by priority, and by traffic within each part: first wrong replica sets
 //! (leaders stay if possible), then preferred leaders (`balance/preferred.rs`), then the numbers of
@@ -9,6 +10,7 @@
 //! are distributed as well: otherwise a node that returns would get the busiest partitions. The
 //! caller limits the number of rolls. Traffic counts before numbers: `balance/traffic.rs`.
 
+mod exchange;
 mod preferred;
 mod traffic;
 
@@ -17,9 +19,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use walrus_replication::{ReplicaId, RollReason, write_quorum};
 use walrus_types::{Epoch, NodeId, TopicId, TopicPartition};
 
+use self::exchange::Copying;
 use super::{
-    Fullness, Join, Lead, LeaderPolicy, Leave, Node, Nodes, Occasion, Placed, Previous, Request,
-    Why, is_preferred, place, placed,
+    Fullness, Join, Lead, LeaderPolicy, Leave, Node, Nodes, Occasion, OldData, Placed, Previous,
+    Refusal, Request, Why, is_preferred, place, place_led_by, placed,
 };
 
 /// An open segment and its leader.
@@ -51,9 +54,14 @@ pub struct LedSegment<'a> {
     pub is_unsequenced: bool,
     /// Whether an operator had it opened, perhaps to choose its leader.
     pub is_by_operator: bool,
+    pub old: OldData<'a>,
 }
 
-impl LedSegment<'_> {
+impl<'a> LedSegment<'a> {
+    const fn as_previous(&self) -> Previous<'a> {
+        Previous { replicas: self.replicas, leader: self.leader, short: &[], home: self.old.home }
+    }
+
     /// Whether each roll gives it another leader. Such a leadership counts nowhere: otherwise other
     /// partitions, coordinators among them, would move after every roll to make up for it.
     fn rotates(&self) -> bool {
@@ -107,14 +115,15 @@ pub fn rebalance(nodes: &Nodes, segments: &[LedSegment<'_>], limit: usize) -> Ve
         leads: BTreeMap::new(),
         moves: Vec::new(),
         limit,
+        copying: Copying::Always,
     };
     plan.count();
     plan.reshape();
     plan.return_to_preferred();
-    while plan.moves.len() < limit && plan.level_traffic() {}
-    while plan.moves.len() < limit && plan.level_one_lease() {}
-    while plan.moves.len() < limit && plan.level_one_topic() {}
-    while plan.moves.len() < limit && plan.level_one_replica() {}
+    plan.level(Copying::Never);
+    if plan.is_at_rest() {
+        plan.level(Copying::ForFewReplicas);
+    }
     plan.moves
 }
 
@@ -129,9 +138,18 @@ struct Plan<'a> {
     leads: BTreeMap<TopicId, BTreeMap<NodeId, u32>>,
     moves: Vec<Move>,
     limit: usize,
+    copying: Copying,
 }
 
 impl Plan<'_> {
+    fn level(&mut self, copying: Copying) {
+        self.copying = copying;
+        while self.moves.len() < self.limit && self.level_traffic() {}
+        while self.moves.len() < self.limit && self.level_one_lease() {}
+        while self.moves.len() < self.limit && self.level_one_topic() {}
+        while self.moves.len() < self.limit && self.level_one_replica() {}
+    }
+
     fn count(&mut self) {
         for node in self.nodes.iter_mut() {
             node.leases = 0;
@@ -165,20 +183,7 @@ impl Plan<'_> {
             if !self.free[at] || self.is_well(&segment) {
                 continue;
             }
-            let previous =
-                Previous { replicas: segment.replicas, leader: segment.leader, short: &[] };
-            let request = Request {
-                partition: segment.partition.partition,
-                target: segment.target,
-                min_insync: segment.min_insync,
-                previous: Some(previous),
-                policy: LeaderPolicy::Keep,
-                occasion: Occasion::Planned(RollReason::Reshape),
-                salt: 0,
-                assigned: segment.assigned,
-                leader_racks: segment.leader_racks,
-            };
-            let Ok(placed) = place(&self.nodes, &request) else {
+            let Ok(placed) = self.reshaped(&segment) else {
                 continue;
             };
             let have = segment.replicas.len();
@@ -194,6 +199,28 @@ impl Plan<'_> {
         }
     }
 
+    fn reshaped(&self, segment: &LedSegment<'_>) -> Result<Placed, Refusal> {
+        let request = Request {
+            partition: segment.partition.partition,
+            target: segment.target,
+            min_insync: segment.min_insync,
+            previous: Some(segment.as_previous()),
+            policy: LeaderPolicy::Keep,
+            occasion: Occasion::Planned(RollReason::Reshape),
+            salt: 0,
+            assigned: segment.assigned,
+            leader_racks: segment.leader_racks,
+        };
+        let placed = place(&self.nodes, &request)?;
+        let has_same_nodes = placed.replicas.len() == segment.replicas.len()
+            && placed.replicas.iter().all(|replica| segment.replicas.contains(replica));
+        // As in Kafka without automatic elections, another order of the replicas moves no leader.
+        if !segment.is_balanced && has_same_nodes && self.may_keep(segment) {
+            return place_led_by(&self.nodes, &request, segment.leader);
+        }
+        Ok(placed)
+    }
+
     /// Whether the present leader may stay. A node that waits for leaderships keeps the ones it
     /// has.
     fn may_keep(&self, segment: &LedSegment<'_>) -> bool {
@@ -201,6 +228,7 @@ impl Plan<'_> {
         let leads_on = |node: &Node| node.takes_segments() && !node.gives_up_leases();
         self.nodes.get(segment.leader).is_some_and(leads_on)
             && self.nodes.cut(segment.leader, &replicas) == 0
+            && !segment.as_previous().is_stand_in(segment.leader)
     }
 
     /// Whether nothing has to change. Fast, because every round checks every segment.
@@ -219,6 +247,7 @@ impl Plan<'_> {
             || segment.replicas.iter().map(|replica| &replica.node).eq(segment.assigned);
         n == segment.target
             && is_there
+            && segment.old.home.is_empty()
             && segment.write_quorum == write_quorum(n, segment.min_insync)
             && segment.replicas.iter().all(well)
             && !self.nodes.is_crowded(segment.replicas)
@@ -337,9 +366,9 @@ impl Plan<'_> {
     /// The best leadership to move, and whether that distributes its topic more evenly. Such moves
     /// come first, then those that change no replica set. Leaderships with the policy `Keep` come
     /// last, and before them those with producers without idempotence. What an operator has placed
-    /// moves only if nothing else can.
+    /// moves only if nothing else can. Of those that need a copy, the smallest moves.
     fn best_lease(&self, from: NodeId, to: NodeId) -> Option<(bool, Step)> {
-        let mut best: Option<([bool; 6], Step)> = None;
+        let mut best: Option<(MoveCost, Step)> = None;
         let room = self.traffic_room(from, to);
         for (at, segment) in self.segments.iter().enumerate() {
             if segment.leader != from
@@ -350,28 +379,33 @@ impl Plan<'_> {
                 continue;
             }
             let is_member = segment.replicas.iter().any(|replica| replica.node == to);
-            let spreads = self.spreads_topic(segment.partition.topic, from, to);
-            let is_kept = segment.policy == LeaderPolicy::Keep;
-            let rank = [
-                segment.is_by_operator,
-                !spreads,
-                is_kept,
-                segment.is_unsequenced,
-                !is_member,
-                segment.traffic > 0,
-            ];
+            let rank = MoveCost {
+                drawbacks: [
+                    segment.is_by_operator,
+                    !self.spreads_topic(segment.partition.topic, from, to),
+                    segment.policy == LeaderPolicy::Keep,
+                    segment.is_unsequenced,
+                    !is_member,
+                ],
+                bytes_copied: if is_member { 0 } else { segment.bytes_to_copy() },
+                has_traffic: segment.traffic > 0,
+            };
             if best.as_ref().is_some_and(|(known, _)| *known <= rank) {
                 continue;
             }
             best = self.step_to(at, to).map(|step| (rank, step)).or(best);
         }
-        best.map(|([_, no_spread, ..], step)| (!no_spread, step))
+        let (_, step) = best?;
+        Some((self.spreads_topic(self.segments[step.at].partition.topic, from, to), step))
     }
 
     /// The replicas with which `to` can lead a segment. A preferred leader gives way only to another.
     fn step_to(&self, at: usize, to: NodeId) -> Option<Step> {
         let segment = &self.segments[at];
         if segment.prefers(self.nodes.at(segment.leader)) && !segment.prefers(self.nodes.at(to)) {
+            return None;
+        }
+        if segment.as_previous().is_stand_in(to) {
             return None;
         }
         let replicas: Vec<NodeId> = segment.replicas.iter().map(|replica| replica.node).collect();
@@ -390,62 +424,19 @@ impl Plan<'_> {
             && self.segments[at].replicas.iter().all(|m| self.nodes.is_alive(m.node))
     }
 
-    /// The replicas with `to` in place of one that may leave: the one whose node has the most
-    /// segments, if racks and disks do not get worse and `to` reaches the others.
-    fn exchanged(&self, at: usize, to: NodeId, may_leave: impl Fn(NodeId) -> bool) -> Option<Step> {
-        if self.nodes.at(to).is_vacated {
-            return None;
-        }
-        let replicas: Vec<NodeId> = self.segments[at].replicas.iter().map(|m| m.node).collect();
-        let pairs = self.nodes.rack_pairs(&replicas);
-        let options = (0..replicas.len()).filter(|place| may_leave(replicas[*place]));
-        let options = options.filter_map(|place| {
-            let mut next = replicas.clone();
-            let left = std::mem::replace(&mut next[place], to);
-            let next_pairs = self.nodes.rack_pairs(&next);
-            let has_room = self.nodes.at(to).fullness <= self.nodes.at(left).fullness;
-            let fits = next_pairs <= pairs && has_room && self.nodes.cut(to, &next) == 0;
-            let rank = (next_pairs, std::cmp::Reverse(self.nodes.at(left).held), place);
-            fits.then_some((rank, Step { at, replicas: next, left: Some(left) }))
-        });
-        options.min_by_key(|(rank, _)| *rank).map(|(_, step)| step)
-    }
-
-    /// Moves one replica from a node with many segments to the one with the fewest, if the
-    /// difference is larger than chance explains.
-    fn level_one_replica(&mut self) -> bool {
-        let able = self.nodes.iter().filter(|node| node.takes_segments() && !node.is_vacated);
-        let mut counts: Vec<(u32, NodeId)> = able.map(|node| (node.held, node.id)).collect();
-        counts.sort();
-        let roomiest = counts.iter().min_by_key(|(_, id)| self.nodes.at(*id).fullness);
-        let Some(&(least, to)) = roomiest else {
-            return false;
-        };
-        let total: u32 = counts.iter().map(|(held, _)| held).sum();
-        let nodes = u32::try_from(counts.len()).expect("far fewer nodes than u32 counts");
-        let slack = 2 + total / nodes / 10;
-        for &(_, from) in counts.iter().rev().take_while(|(most, _)| *most >= least + slack) {
-            for at in 0..self.segments.len() {
-                let LedSegment { replicas, leader, .. } = self.segments[at];
-                let has = |id| replicas.iter().any(|replica| replica.node == id);
-                if leader == from || !has(from) || has(to) || !self.may_move(at) {
-                    continue;
-                }
-                if let Some(step) = self.exchanged(at, to, |id| id == from) {
-                    let placed = self.as_placed(&step, leader, exchange(from, to));
-                    self.make(at, placed, Cause::Spread { from, to });
-                    return true;
-                }
-            }
-        }
-        false
-    }
-
     fn as_placed(&self, step: &Step, leader: NodeId, why: Vec<Why>) -> Placed {
         let LedSegment { target, min_insync, .. } = self.segments[step.at];
         let w = write_quorum(step.replicas.len(), min_insync);
         placed(&self.nodes, target, leader, &step.replicas, w, why)
     }
+}
+
+/// What the move of a leadership costs. The fields are ordered by importance.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct MoveCost {
+    drawbacks: [bool; 5],
+    bytes_copied: u64,
+    has_traffic: bool,
 }
 
 /// A segment by its index, its next replicas, and the node that is replaced.

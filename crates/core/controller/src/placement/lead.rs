@@ -96,6 +96,7 @@ impl Choice<'_> {
             self.nodes.cut(id, self.replicas),
             (!self.was_replica(id), !self.has_restarted(id), short),
             !self.is_preferred(id),
+            previous.is_some_and(|previous| previous.is_stand_in(id)),
             self.by_policy(id),
         )
     }

@@ -71,6 +71,15 @@ impl Node {
         self.takes_segments() && self.may_take_leases && !self.gives_up_leases()
     }
 
+    /// Whether partitions leave the nodes that have stood in for it. They do not return to a node
+    /// that may fail again, or that they would have to leave at once.
+    pub(super) fn takes_partitions_back(&self) -> bool {
+        self.takes_segments()
+            && self.may_take_leases
+            && self.fullness < Fullness::Tight
+            && !(self.disk_slow || self.is_unreachable || self.is_vacated)
+    }
+
     /// Whether its leaderships move away, although its replicas stay.
     pub(super) const fn gives_up_leases(&self) -> bool {
         self.disk_slow || self.is_unreachable || self.leaders_drained
@@ -227,7 +236,7 @@ impl Nodes {
     }
 
     /// Number of pairs in `set` that share a rack.
-    pub(super) fn rack_pairs(&self, set: &[NodeId]) -> usize {
+    pub(crate) fn rack_pairs(&self, set: &[NodeId]) -> usize {
         set.iter().map(|id| self.same_rack(*id, set)).sum::<usize>() / 2
     }
 }

@@ -20,6 +20,7 @@ pub(super) fn choose(nodes: &Nodes, request: &Request<'_>, load: &Load) -> (Vec<
     draft.swap_cut_off();
     // Only for the controller's balance, so that failovers and the rolls of full segments stay quick.
     if request.occasion == Occasion::Planned(RollReason::Reshape) && request.assigned.is_empty() {
+        draft.return_home();
         draft.swap_crowded();
         draft.swap_tight();
     }
@@ -164,6 +165,7 @@ impl Draft<'_> {
         let given = self.load.of(node.id);
         (
             self.nodes.cut(node.id, others),
+            !self.request.previous.is_some_and(|previous| previous.is_home(node.id)),
             self.nodes.same_rack(node.id, others),
             (node.is_vacated, node.fullness, node.gives_up_leases(), !node.may_take_leases),
             (given.held, node.held.saturating_add(given.held)),
@@ -221,6 +223,28 @@ impl Draft<'_> {
                     self.swap(at, spare, Leave::CutOff);
                 }
                 _ => return,
+            }
+        }
+    }
+
+    /// Exchanges stand-ins for the nodes of the home that are well again.
+    fn return_home(&mut self) {
+        let Some(previous) = self.request.previous else { return };
+        for replica in previous.home {
+            let is_back = self.nodes.get(replica.node).is_some_and(Node::takes_partitions_back);
+            if !is_back || self.set.contains(&replica.node) {
+                continue;
+            }
+            let stand_ins = (0..self.set.len()).filter(|at| previous.is_stand_in(self.set[*at]));
+            // A stand-in that is down or in the same rack leaves first, and the leader last.
+            let rank = |at: &usize| {
+                let id = self.set[*at];
+                let crowding = self.nodes.same_rack(replica.node, &self.without(*at));
+                (self.nodes.is_alive(id), crowding, id == previous.leader)
+            };
+            let Some(at) = stand_ins.min_by_key(rank) else { return };
+            if self.nodes.cut(replica.node, &self.without(at)) == 0 {
+                self.swap(at, replica.node, Leave::StoodIn);
             }
         }
     }

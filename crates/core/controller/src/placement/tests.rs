@@ -90,7 +90,7 @@ fn answer(
     occasion: Occasion,
 ) -> Result<Placed, Refusal> {
     let (replicas, leader) = if before.is_empty() { (vec![], NodeId(0)) } else { set(before) };
-    let previous = Previous { replicas: &replicas, leader, short: &[] };
+    let previous = Previous { replicas: &replicas, leader, short: &[], home: &[] };
     let request = Request {
         partition: PartitionIndex(0),
         target,
@@ -270,7 +270,12 @@ fn a_replica_that_lacks_a_part_of_the_sealed_segment_leads_only_if_nobody_else_c
             partition: PartitionIndex(0),
             target: 3,
             min_insync: 2,
-            previous: Some(Previous { replicas: &replicas, leader, short: &[NodeId(2)] }),
+            previous: Some(Previous {
+                replicas: &replicas,
+                leader,
+                short: &[NodeId(2)],
+                home: &[],
+            }),
             policy: LeaderPolicy::LeastLoaded,
             occasion: Occasion::Forced,
             salt: 0,
@@ -297,7 +302,7 @@ fn a_restarted_leader_keeps_its_partition_even_if_it_responds_last() {
             partition: PartitionIndex(0),
             target: 3,
             min_insync: 2,
-            previous: Some(Previous { replicas: &replicas, leader, short: &[leader] }),
+            previous: Some(Previous { replicas: &replicas, leader, short: &[leader], home: &[] }),
             policy,
             occasion: Occasion::Forced,
             salt: 0,
@@ -319,7 +324,7 @@ fn a_restarted_node_leads_in_its_new_life() {
         partition: PartitionIndex(0),
         target: 3,
         min_insync: 2,
-        previous: Some(Previous { replicas: &replicas, leader, short: &[] }),
+        previous: Some(Previous { replicas: &replicas, leader, short: &[], home: &[] }),
         policy: LeaderPolicy::Keep,
         occasion: Occasion::Forced,
         salt: 0,
@@ -364,7 +369,7 @@ fn assigned(all: &str, before: &str, to: &[i32], occasion: Occasion) -> Result<P
         partition: PartitionIndex(0),
         target: to.len(),
         min_insync: 1,
-        previous: Some(Previous { replicas: &replicas, leader, short: &[] }),
+        previous: Some(Previous { replicas: &replicas, leader, short: &[], home: &[] }),
         policy: LeaderPolicy::Keep,
         occasion,
         salt: 1,
@@ -405,7 +410,7 @@ fn a_partition_goes_to_the_nodes_that_it_is_assigned_to_in_their_order() {
 #[test]
 fn a_node_leads_by_name_when_it_is_a_replica_and_could_commit() {
     let (replicas, leader) = set("1* 2 3");
-    let previous = Previous { replicas: &replicas, leader, short: &[] };
+    let previous = Previous { replicas: &replicas, leader, short: &[], home: &[] };
     let request = Request {
         partition: PartitionIndex(0),
         target: 3,
@@ -440,5 +445,6 @@ fn a_node_leads_by_name_when_it_is_a_replica_and_could_commit() {
     }
 }
 
+mod home;
 mod preferred;
 mod spread;

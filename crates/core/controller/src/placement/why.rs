@@ -71,8 +71,10 @@ pub enum Leave {
     Crowded,
     /// Another node has fewer segments.
     Balance,
-    /// The partition is reassigned to it.
+    /// The partition is reassigned to other nodes.
     Assigned,
+    /// The node for which it stood in has returned.
+    StoodIn,
 }
 
 /// Why a node gets a replica.
@@ -162,6 +164,7 @@ impl fmt::Display for Leave {
             Self::Crowded => f.write_str("another rack has fewer replicas"),
             Self::Balance => f.write_str("it has more segments than other nodes"),
             Self::Assigned => f.write_str("the partition is reassigned to other nodes"),
+            Self::StoodIn => f.write_str("it stood in for a node that has returned"),
         }
     }
 }

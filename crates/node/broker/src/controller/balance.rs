@@ -9,8 +9,8 @@ use std::{
     sync::Arc,
 };
 
-use walrus_controller::placement::{Cause, LedSegment, Move, Nodes, rebalance};
-use walrus_metadata::{Chain, Metadata, Reason, Topic};
+use walrus_controller::placement::{Cause, LedSegment, Move, Nodes, OldData, rebalance};
+use walrus_metadata::{Chain, Metadata, Reason, ReplicaId, Topic};
 use walrus_replication::{RollReason, UptimeMs};
 use walrus_types::{Epoch, NodeId, TopicPartition};
 
@@ -131,6 +131,28 @@ fn with_vacated(nodes: Nodes, metadata: &Metadata, mut vacated: BTreeSet<NodeId>
     nodes.with_vacated(&vacated)
 }
 
+/// The owned form of [`OldData`].
+struct SealedSummary {
+    home: Vec<ReplicaId>,
+    holders: Vec<Arc<[ReplicaId]>>,
+    bytes: u64,
+}
+
+impl SealedSummary {
+    fn of(metadata: &Metadata, chain: &Chain) -> Self {
+        let mut summary = Self { home: metadata.home(chain), holders: Vec::new(), bytes: 0 };
+        for alike in chain.sum_by_replicas().into_iter().filter(|alike| !alike.is_uploaded) {
+            summary.bytes += alike.bytes;
+            summary.holders.push(alike.replicas);
+        }
+        summary
+    }
+
+    fn as_old_data(&self) -> OldData<'_> {
+        OldData { home: &self.home, holders: &self.holders, bytes: self.bytes }
+    }
+}
+
 /// `moving` has the next leaders of the rolls that were requested.
 fn moves(
     metadata: &Metadata,
@@ -141,6 +163,9 @@ fn moves(
 ) -> Vec<Move> {
     let wishes = metadata.partitions().map(|(id, chain)| (id, assigned(metadata, chain)));
     let wishes: BTreeMap<_, _> = wishes.filter(|(_, to)| !to.is_empty()).collect();
+    let with_sealed = metadata.partitions().filter(|(_, chain)| !chain.sealed().is_empty());
+    let summaries: BTreeMap<_, _> =
+        with_sealed.map(|(id, chain)| (id, SealedSummary::of(metadata, chain))).collect();
     let mut segments = Vec::with_capacity(metadata.partitions_total());
     let topics: Vec<_> = metadata.topics().map(|topic| (topic, terms(topic))).collect();
     for (topic, terms) in &topics {
@@ -166,6 +191,7 @@ fn moves(
                 assigned: wishes.get(&partition).map_or(&[], Vec::as_slice),
                 is_unsequenced: loads.unsequenced.contains(&partition),
                 is_by_operator: open.reason == Reason::Operator,
+                old: summaries.get(&partition).map(SealedSummary::as_old_data).unwrap_or_default(),
             });
         }
     }

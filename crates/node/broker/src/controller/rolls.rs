@@ -84,7 +84,9 @@ pub(crate) fn forced(
         .filter(|member| !decision.holders.contains(member))
         .map(|member| member.node)
         .collect();
-    let previous = Previous { replicas: &before, leader: open.leader.node, short: &short };
+    let home = metadata.home(partition);
+    let previous =
+        Previous { replicas: &before, leader: open.leader.node, short: &short, home: &home };
     let assigned = assigned(metadata, partition);
     let request = Request {
         partition: decision.segment.partition.partition,

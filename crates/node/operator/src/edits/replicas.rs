@@ -29,7 +29,9 @@ pub(super) fn assignments(
     let each = topic.partitions().iter().map(|(index, chain)| {
         let open = chain.open();
         let pinned = chain.pin().map_or(&[][..], |pin| &pin.nodes);
-        let previous = Previous { replicas: &open.replicas, leader: open.leader.node, short: &[] };
+        let home = metadata.home(chain);
+        let leader = open.leader.node;
+        let previous = Previous { replicas: &open.replicas, leader, short: &[], home: &home };
         let request = Request {
             partition: *index,
             target,

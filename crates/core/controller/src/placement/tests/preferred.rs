@@ -39,6 +39,7 @@ fn settled(all: &str, before: &[&str], terms: Terms<'_>) -> Vec<String> {
             is_balanced: terms.is_balanced,
             is_unsequenced: false,
             is_by_operator: false,
+            old: OldData::default(),
         });
         let moves = rebalance(&all, &segments.collect::<Vec<_>>(), 100);
         if moves.is_empty() {
@@ -97,7 +98,7 @@ fn a_failover_chooses_a_preferred_replica_if_one_can_lead() {
         partition: PartitionIndex(0),
         target: 3,
         min_insync: 1,
-        previous: Some(Previous { replicas: &replicas, leader, short: &[] }),
+        previous: Some(Previous { replicas: &replicas, leader, short: &[], home: &[] }),
         policy: LeaderPolicy::LeastLoaded,
         occasion: Occasion::Forced,
         salt: 1,

@@ -107,6 +107,7 @@ impl Cluster {
         let segment = |(at, placed): (usize, &'_ Placed)| LedSegment {
             is_unsequenced: false,
             is_by_operator: false,
+            old: OldData::default(),
             partition: TopicPartition {
                 topic: TopicId::default(),
                 partition: PartitionIndex(i32::try_from(at).unwrap()),
@@ -274,6 +275,7 @@ fn what_is_on_its_way_counts_where_it_goes_and_kept_leases_move_last() {
     let segment = |at: i32, policy, moving_to| LedSegment {
         is_unsequenced: false,
         is_by_operator: false,
+        old: OldData::default(),
         partition: TopicPartition { topic: TopicId::default(), partition: PartitionIndex(at) },
         epoch: Epoch::FIRST,
         replicas: &replicas,
@@ -379,6 +381,7 @@ fn a_partition_that_is_assigned_elsewhere_rolls_there_and_is_not_moved_for_balan
     let led_segment = |at: i32, assigned| LedSegment {
         is_unsequenced: false,
         is_by_operator: false,
+        old: OldData::default(),
         partition: TopicPartition { topic: TopicId::default(), partition: PartitionIndex(at) },
         epoch: Epoch::FIRST,
         replicas: &replicas,
@@ -442,6 +445,7 @@ fn each_topic_is_spread_over_the_nodes_whatever_else_they_lead() {
             let segment = |(at, (topic, leader, policy)): (usize, &(TopicId, _, _))| LedSegment {
                 is_unsequenced: false,
                 is_by_operator: false,
+                old: OldData::default(),
                 partition: TopicPartition {
                     topic: *topic,
                     partition: PartitionIndex(i32::try_from(at).unwrap()),

@@ -1,0 +1,148 @@
+//! Exchanges a replica of an open segment for another node.
+//!
+//! That is free, unless sealed segments then have to follow (`old_data.rs`). The balance has data
+//! copied only when the free moves are used up and no partition is away from its home. So the
+//! uneven numbers during a restart copy nothing.
+
+use std::cmp::Reverse;
+
+use walrus_types::NodeId;
+
+use super::{Cause, LedSegment, Plan, Step, exchange};
+use crate::placement::{FOLLOWED_WHOLE_MAX, must_follow};
+
+/// Which exchanges may have sealed segments copied.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Copying {
+    Never,
+    /// Those of partitions that cannot move otherwise, if a node lacks its share.
+    ForFewReplicas,
+    /// Somebody has asked for the move, with preferred racks.
+    Always,
+}
+
+impl LedSegment<'_> {
+    /// The sealed bytes that follow any exchange.
+    pub(super) const fn bytes_to_copy(&self) -> u64 {
+        if self.target <= FOLLOWED_WHOLE_MAX { self.old.bytes } else { 0 }
+    }
+
+    /// Whether a segment would have to follow the partition from `now` to `next`. The open one counts,
+    /// because the exchange seals it.
+    fn needs_copy(&self, now: &[NodeId], next: &[NodeId]) -> bool {
+        must_follow(now, next)
+            || self.old.holders.iter().any(|holders| {
+                let holders: Vec<NodeId> = holders.iter().map(|replica| replica.node).collect();
+                must_follow(&holders, next) && !must_follow(&holders, now)
+            })
+    }
+}
+
+impl Plan<'_> {
+    /// Whether the numbers of the nodes are those that will stay.
+    pub(super) fn is_at_rest(&self) -> bool {
+        let stays =
+            |segment: &LedSegment<'_>| segment.moving_to.is_none() && segment.old.home.is_empty();
+        self.moves.is_empty() && self.segments.iter().all(stays)
+    }
+
+    /// The replicas with `to` in place of one that may leave: the one whose node has the most
+    /// segments, if racks and disks do not get worse and `to` reaches the others.
+    pub(super) fn exchanged(
+        &self,
+        at: usize,
+        to: NodeId,
+        may_leave: impl Fn(NodeId) -> bool,
+    ) -> Option<Step> {
+        let segment = &self.segments[at];
+        if self.nodes.at(to).is_vacated || !segment.old.home.is_empty() {
+            return None;
+        }
+        let replicas: Vec<NodeId> = segment.replicas.iter().map(|replica| replica.node).collect();
+        let pairs = self.nodes.rack_pairs(&replicas);
+        let mut options = Vec::new();
+        for place in (0..replicas.len()).filter(|place| may_leave(replicas[*place])) {
+            let mut next = replicas.clone();
+            let left = std::mem::replace(&mut next[place], to);
+            let next_pairs = self.nodes.rack_pairs(&next);
+            let has_room = self.nodes.at(to).fullness <= self.nodes.at(left).fullness;
+            if next_pairs > pairs || !has_room || self.nodes.cut(to, &next) > 0 {
+                continue;
+            }
+            let needs_copy = segment.needs_copy(&replicas, &next);
+            if !needs_copy || self.may_copy(segment, left, to) {
+                let rank = (needs_copy, next_pairs, Reverse(self.nodes.at(left).held), place);
+                options.push((rank, Step { at, replicas: next, left: Some(left) }));
+            }
+        }
+        options.into_iter().min_by_key(|(rank, _)| *rank).map(|(_, step)| step)
+    }
+
+    fn may_copy(&self, segment: &LedSegment<'_>, left: NodeId, to: NodeId) -> bool {
+        match self.copying {
+            Copying::Never => false,
+            Copying::Always => true,
+            // With a single replica, the leader cannot move in any other way.
+            Copying::ForFewReplicas if segment.target == 1 => true,
+            Copying::ForFewReplicas => {
+                segment.target <= FOLLOWED_WHOLE_MAX
+                    && self.nodes.at(left).held >= self.nodes.at(to).held + self.slack()
+            }
+        }
+    }
+
+    /// The numbers of replicas of the nodes that may get some, the least first.
+    fn replica_counts(&self) -> Vec<(u32, NodeId)> {
+        let able = self.nodes.iter().filter(|node| node.takes_segments() && !node.is_vacated);
+        let mut counts: Vec<(u32, NodeId)> = able.map(|node| (node.held, node.id)).collect();
+        counts.sort();
+        counts
+    }
+
+    /// The smallest difference between the numbers of replicas that chance does not explain.
+    fn slack(&self) -> u32 {
+        let counts = self.replica_counts();
+        let total: u32 = counts.iter().map(|(held, _)| held).sum();
+        let nodes = u32::try_from(counts.len()).expect("far fewer nodes than u32 counts");
+        2 + total / nodes.max(1) / 10
+    }
+
+    /// Moves one replica from a node with many segments to the one with the fewest.
+    pub(super) fn level_one_replica(&mut self) -> bool {
+        let counts = self.replica_counts();
+        let roomiest = counts.iter().min_by_key(|(_, id)| self.nodes.at(*id).fullness);
+        let Some(&(least, to)) = roomiest else {
+            return false;
+        };
+        let slack = self.slack();
+        for &(_, from) in counts.iter().rev().take_while(|(most, _)| *most >= least + slack) {
+            if let Some(step) = self.cheapest_replica(from, to) {
+                let leader = self.segments[step.at].leader;
+                let placed = self.as_placed(&step, leader, exchange(from, to));
+                self.make(step.at, placed, Cause::Spread { from, to });
+                return true;
+            }
+        }
+        false
+    }
+
+    /// The follower on `from` whose move to `to` copies the least.
+    fn cheapest_replica(&self, from: NodeId, to: NodeId) -> Option<Step> {
+        let mut best: Option<(u64, Step)> = None;
+        for (at, segment) in self.segments.iter().enumerate() {
+            let has = |id| segment.replicas.iter().any(|replica| replica.node == id);
+            let bytes = segment.bytes_to_copy();
+            let is_cheaper = best.as_ref().is_none_or(|(known, _)| bytes < *known);
+            if segment.leader == from || !has(from) || has(to) || !is_cheaper || !self.may_move(at)
+            {
+                continue;
+            }
+            match self.exchanged(at, to, |id| id == from) {
+                Some(step) if bytes == 0 => return Some(step),
+                Some(step) => best = Some((bytes, step)),
+                None => {}
+            }
+        }
+        best.map(|(_, step)| step)
+    }
+}
