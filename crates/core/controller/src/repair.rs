@@ -4,6 +4,7 @@
 //!  segments that need a copy (`holders.rs`): fewest copies first, internal topics first
 //!    -> a target with capacity: other rack, replica of the open segment, least copied to
 //!    -> a source with capacity: same rack as the target, least copied from; else the bucket
+//!  segments that only follow their partition (`follow.rs`) -> the same, after all others
 //!  segments that lose a replica without a copy -> a check of one that stays, counted like a copy
 //! ```
 //!
@@ -11,6 +12,7 @@
 //! share of disks and network. The controller has the copies made, and the metadata checks each
 //! change of a replica set.
 
+mod follow;
 mod holders;
 
 use std::collections::BTreeMap;
@@ -142,7 +144,10 @@ impl Repairs {
         self.failed.retain(|_, failed| now.since(failed.again_at) < AGAIN_MS_MAX);
         let mut order: Vec<_> = short.iter().filter(|short| self.is_due(short, now)).collect();
         order.sort_by_cached_key(|short| {
-            (holders.left(short.replicas), !short.is_internal, short.segment)
+            let UnderReplicated { replicas, wish, is_uploaded, .. } = **short;
+            let only_follows = holders.follows(replicas, wish)
+                && holders.urgency(replicas, wish, is_uploaded).is_none();
+            (only_follows, holders.left(replicas), !short.is_internal, short.segment)
         });
         let mut wanted = Vec::new();
         for short in order {

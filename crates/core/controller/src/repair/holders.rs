@@ -10,7 +10,8 @@
 //! A replica in a rack that is lost as a whole is replaced only in a rack that has none. The others
 //! may lack the room, and all would be copied back afterwards. An operator who wants that drains or
 //! removes the lost nodes. If a partition is reassigned or pinned to named nodes, those get all of it, and
-//! then the others are dropped.
+//! then the others are dropped. A segment that [follows](super::follow) its partition moves in the same
+//! way.
 //!
 //! The replicas that stay may have damage that nobody has found yet. So one that counts or drains
 //! is dropped only after one that stays was read whole: by the copy that made it, or by a check.
@@ -30,6 +31,9 @@ pub struct Wish<'a> {
     pub target: usize,
     /// The replicas of a reassignment or a pin; empty without one.
     pub assigned: &'a [ReplicaId],
+    /// The replicas of the open segment, if the partition stays there and this segment may have to
+    /// follow; otherwise empty.
+    pub open: &'a [ReplicaId],
 }
 
 /// A row of the table above.
@@ -105,7 +109,7 @@ impl Holders {
             && self.nodes.get(replica.node).is_some_and(Node::is_alive)
     }
 
-    fn is_at_hand(&self, replica: ReplicaId) -> bool {
+    pub(super) fn is_at_hand(&self, replica: ReplicaId) -> bool {
         self.worth(replica) == Worth::Counts && self.can_give(replica)
     }
 
@@ -167,6 +171,14 @@ impl Holders {
 
     /// The nodes of which one should get a copy now.
     pub(super) fn targets(&self, replicas: &[ReplicaId], wish: Wish<'_>) -> Vec<&Node> {
+        // A copy that is needed anyway goes where the segment has to be.
+        let destination = self.destination(replicas, wish);
+        let lacking = destination.iter().filter(|replica| !replicas.contains(replica));
+        let lacking: Vec<&Node> =
+            lacking.filter_map(|replica| self.nodes.get(replica.node)).collect();
+        if !lacking.is_empty() {
+            return lacking;
+        }
         let needed = self.needed(replicas, wish);
         if !needed.is_empty() {
             return needed;
@@ -211,8 +223,10 @@ impl Holders {
         &self,
         replicas: &[ReplicaId],
         with: Option<ReplicaId>,
-        Wish { target, assigned }: Wish<'_>,
+        wish: Wish<'_>,
     ) -> Vec<ReplicaId> {
+        let Wish { target, assigned, .. } = wish;
+        let destination = self.destination(replicas, wish);
         let there = replicas.iter().copied().filter(|replica| self.worth(*replica) != Worth::Gone);
         let new = with.filter(|new| !replicas.contains(new));
         let all: Vec<ReplicaId> = there.chain(new).collect();
@@ -230,6 +244,8 @@ impl Holders {
         };
         let kept = if self.has_arrived(&all, assigned) {
             assigned.to_vec()
+        } else if self.has_arrived(&all, &destination) {
+            destination
         } else {
             all.iter().copied().filter(stays).collect()
         };

@@ -38,7 +38,7 @@ fn node(word: &str) -> Node {
 }
 
 fn wish(target: usize) -> Wish<'static> {
-    Wish { target, assigned: &[] }
+    Wish { target, assigned: &[], open: &[] }
 }
 
 fn member(id: i32) -> ReplicaId {
@@ -296,7 +296,7 @@ fn whoever_is_to_have_a_segment_by_name_is_given_it_and_then_alone_has_it() {
             beside: &[],
             is_internal: false,
             is_uploaded: false,
-            wish: Wish { target: 3, assigned: &assigned },
+            wish: Wish { target: 3, assigned: &assigned, open: &[] },
         };
         let wanted = repairs().plan(&nodes, &[short], UptimeMs(5));
         let to = wanted.first().map(|wanted| wanted.to.node.0);
@@ -304,7 +304,7 @@ fn whoever_is_to_have_a_segment_by_name_is_given_it_and_then_alone_has_it() {
         let now = nodes.regroup(&holders, None, short.wish);
         assert_eq!(now, replicas(regrouped), "{cluster}, {holders:?} to {assigned:?}");
     }
-    let to_two = Wish { target: 1, assigned: &[member(2)] };
+    let to_two = Wish { target: 1, assigned: &[member(2)], open: &[] };
     let regrouped = nodes("1 2").regroup(&replicas(&[1]), Some(member(2)), to_two);
     assert_eq!(regrouped, replicas(&[1, 2]), "the only copy is let go with the next look");
 }
@@ -400,7 +400,7 @@ fn a_replica_that_stays_is_checked_before_one_that_could_heal_it_is_dropped() {
     ] {
         let holders = replicas(holders);
         let assigned = replicas(assigned);
-        let short = sealed(1, &holders, Wish { target, assigned: &assigned });
+        let short = sealed(1, &holders, Wish { target, assigned: &assigned, open: &[] });
         let wanted = repairs().plan(&checking(cluster, &[]), &[short], UptimeMs(0));
         assert_eq!(tasks(&wanted).pop(), expected, "{cluster}, {holders:?}");
     }
@@ -411,7 +411,7 @@ fn a_reassignment_to_fewer_nodes_than_the_replication_factor_gets_its_check_and_
     let nodes = checking("1 2 3", &[]);
     let holders = replicas(&[1, 2]);
     let assigned = replicas(&[2]);
-    let wish = Wish { target: 3, assigned: &assigned };
+    let wish = Wish { target: 3, assigned: &assigned, open: &[] };
     assert_eq!(nodes.urgency(&holders, wish, false), None);
     let wanted = repairs().plan(&nodes, &[sealed(1, &holders, wish)], UptimeMs(0));
     assert_eq!(tasks(&wanted), [(Task::Check, 2)]);
@@ -475,4 +475,38 @@ fn after_a_failed_check_another_replica_is_checked() {
     assert_eq!(tasks(&first), [(Task::Check, 2), (Task::Check, 3)]);
     repairs.ended(segment(1), false, UptimeMs(0));
     assert_eq!(tasks(&repairs.plan(&nodes, &short, UptimeMs(1_000))), [(Task::Check, 3)]);
+}
+
+#[test]
+fn old_segments_follow_their_partition_only_as_far_as_the_list_of_replicas_needs() {
+    for (all, sealed, open, expected) in [
+        ("1 2", &[1][..], &[2][..], &[2][..]),
+        ("1 2 3", &[1, 2], &[3, 1], &[3, 1]),
+        ("1 2 3 4", &[1, 2, 3], &[4, 2, 3], &[]),
+        ("1 2 3 4 5", &[1, 2, 3], &[4, 5, 3], &[]),
+        ("1 2 3 4 5 6", &[1, 2, 3], &[4, 5, 6], &[4, 2, 3]),
+        ("1@a 2@b 3@c 4@c 5@a 6@b", &[1, 2, 3], &[4, 5, 6], &[1, 2, 4]),
+        ("1 2t", &[1], &[2], &[]),
+        ("1 2s2000", &[1], &[2], &[]),
+        ("1@a 2@b 3@a", &[1, 2], &[1, 3], &[]),
+    ] {
+        let open = replicas(open);
+        let wish = Wish { target: open.len(), assigned: &[], open: &open };
+        let destination = nodes(all).destination(&replicas(sealed), wish);
+        assert_eq!(destination, replicas(expected), "{all}: {sealed:?}");
+    }
+}
+
+#[test]
+fn a_segment_that_follows_is_copied_after_one_that_lacks_a_replica() {
+    let holders = nodes("1 2 3 4x");
+    let single = replicas(&[1]);
+    let short = replicas(&[1, 3, 4]);
+    let open = replicas(&[2]);
+    let following = sealed(1, &single, Wish { target: 1, assigned: &[], open: &open });
+    let both = [following, sealed(2, &short, wish(3))];
+    let wanted = repairs().plan(&holders, &both, UptimeMs(0));
+    assert_eq!(wanted.iter().map(|copy| copy.segment).collect::<Vec<_>>(), [segment(2)]);
+    let wanted = repairs().plan(&holders, &[following], UptimeMs(0));
+    assert_eq!(wanted[0].to, member(2));
 }

@@ -56,6 +56,9 @@ const ANSWERS_MISSED_MAX: u32 = 3;
 const COPY_MAX: Duration = Duration::from_secs(600);
 /// Pause after a request to a target that got no response.
 const ASK_AGAIN: Duration = Duration::from_millis(200);
+/// No segments follow their partitions to a broker for this time after an operator has relieved it,
+/// because that would undo the operation. It is the default retention.
+pub const RELIEVED_DAYS: u64 = 7;
 
 /// Missing replicas, and the copies in progress.
 #[derive(Debug, Default)]
@@ -134,6 +137,7 @@ struct Lists {
     is_internal: bool,
     is_uploaded: bool,
     assigned: Vec<ReplicaId>,
+    open: Vec<ReplicaId>,
 }
 
 impl Lists {
@@ -153,6 +157,7 @@ impl Lists {
             is_internal: is_internal(&topic.name),
             is_uploaded: sealed.folder > 0,
             assigned: metadata.assigned(chain),
+            open: followed_by(sealed, metadata.settled_replicas(chain)).to_vec(),
         })
     }
 
@@ -164,9 +169,14 @@ impl Lists {
             beside: &self.beside,
             is_internal: self.is_internal,
             is_uploaded: self.is_uploaded,
-            wish: Wish { target: self.target, assigned: &self.assigned },
+            wish: Wish { target: self.target, assigned: &self.assigned, open: &self.open },
         }
     }
+}
+
+/// A segment that the bucket has needs no place in the list of replicas, so it follows nothing.
+fn followed_by<'a>(sealed: &Sealed, settled: &'a [ReplicaId]) -> &'a [ReplicaId] {
+    if sealed.folder > 0 { &[] } else { settled }
 }
 
 fn key(segment: SegmentId) -> SegmentKey {
@@ -184,15 +194,20 @@ fn view<C: Cluster>(cluster: &C, state: &ControllerState, metadata: &Metadata) -
         .map(|(id, _)| *id)
         .chain(metadata.emptied_nodes())
         .collect();
-    let running = metadata.operations().iter().filter(|(_, operation)| operation.is_running());
-    let relieved = running.filter_map(|(_, operation)| match operation.work {
-        Work::Steer(Steer::Relieve { node, .. }) => Some(node),
-        _ => None,
-    });
-    let relieved: BTreeSet<NodeId> = relieved.collect();
+    let mut relieving = BTreeSet::new();
+    let mut relieved = BTreeSet::new();
+    for (_, operation) in metadata.operations() {
+        let Work::Steer(Steer::Relieve { node, .. }) = operation.work else { continue };
+        if operation.is_running() {
+            relieving.insert(node);
+        } else if cluster.now().0.abs_diff(operation.began_at.0) < RELIEVED_DAYS * 86_400_000 {
+            relieved.insert(node);
+        }
+    }
     let of_copies = |node: &Node| {
         let mut node = node.clone();
-        if relieved.contains(&node.id) {
+        node.is_vacated = relieved.contains(&node.id);
+        if relieving.contains(&node.id) {
             node.fullness = Fullness::Tight;
         }
         if drains.contains(&node.id) {
@@ -408,7 +423,11 @@ async fn regroup<C: Cluster>(
     let chain = topic.partition(of.partition.partition);
     let chain = chain.ok_or(RepairError::Deleted("partition"))?;
     let sealed = chain.sealed().get(&key(of)).ok_or(RepairError::Deleted("segment"))?;
-    let wish = Wish { target: topic.factor_of(chain).into(), assigned: &metadata.assigned(chain) };
+    let wish = Wish {
+        target: topic.factor_of(chain).into(),
+        assigned: &metadata.assigned(chain),
+        open: followed_by(sealed, metadata.settled_replicas(chain)),
+    };
     let holders = view(cluster, state, &metadata);
     let now = holders.regroup(&sealed.replicas, new, wish);
     if !now.contains(&wanted.to) && holders.needs_check(&sealed.replicas, &now) {

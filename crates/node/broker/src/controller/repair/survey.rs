@@ -10,7 +10,7 @@ use walrus_types::{
     NodeId, SegmentId, internal_topics::is_internal, limits::CHANGES_PER_COMMAND_MAX,
 };
 
-use super::set_members;
+use super::{followed_by, set_members};
 
 /// Segments found by one survey; the others follow when these are copied.
 const BACKLOG_MAX: usize = 4_096;
@@ -21,11 +21,31 @@ const RELIEF_MAX: usize = 2;
 #[derive(Debug)]
 pub(crate) struct Survey {
     /// Segments that need a copy which can be made now, the most urgent first. Then those that need
-    /// a check before they lose a replica.
+    /// a check before they lose a replica, and last those that follow their partitions.
     pub(crate) backlog: Vec<SegmentId>,
     /// Replicas that are no longer needed and can be dropped without a check, for one command.
     pub(crate) sets: Vec<SetReplicas>,
     pub(crate) arrived: Vec<Assign>,
+}
+
+/// What is to be done for the segments with one set of replicas.
+struct Judgement {
+    urgency: Option<usize>,
+    kept: Vec<ReplicaId>,
+    /// The node with a tight disk that can give them up.
+    tight: Option<NodeId>,
+    follows: bool,
+}
+
+impl Judgement {
+    fn of(holders: &Holders, replicas: &[ReplicaId], wish: Wish<'_>, is_uploaded: bool) -> Self {
+        Self {
+            urgency: holders.urgency(replicas, wish, is_uploaded),
+            kept: holders.regroup(replicas, None, wish),
+            tight: holders.relief(replicas, wish).map(|(node, _)| node),
+            follows: holders.follows(replicas, wish),
+        }
+    }
 }
 
 impl Survey {
@@ -38,14 +58,15 @@ impl Survey {
         let mut by_urgency: BTreeMap<(usize, bool), Vec<SegmentId>> = BTreeMap::new();
         let mut sets = Vec::new();
         let mut to_check = Vec::new();
+        let mut following = Vec::new();
         let mut oldest: BTreeMap<NodeId, BTreeSet<_>> = BTreeMap::new();
         // A cluster has far fewer sets of replicas than segments.
-        let mut judged: BTreeMap<(u8, &[ReplicaId], bool), _> = BTreeMap::new();
+        let mut judged = BTreeMap::new();
         for (partition, chain) in metadata.partitions() {
             let Some(topic) = metadata.topic(partition.topic) else { continue };
             let assigned = metadata.assigned(chain);
             let factor = topic.factor_of(chain);
-            let wish = Wish { target: factor.into(), assigned: &assigned };
+            let settled = metadata.settled_replicas(chain);
             // A judgement that depends on an assignment holds only for this partition.
             let mut judged_here = BTreeMap::new();
             let judged = if assigned.is_empty() { &mut judged } else { &mut judged_here };
@@ -55,15 +76,11 @@ impl Survey {
                 let id = key.of(partition);
                 let replicas = &*sealed.replicas;
                 let is_uploaded = sealed.folder > 0;
-                let (urgency, kept, tight) =
-                    judged.entry((factor, replicas, is_uploaded)).or_insert_with(|| {
-                        let tight = holders.relief(replicas, wish).map(|(node, _)| node);
-                        (
-                            holders.urgency(replicas, wish, is_uploaded),
-                            holders.regroup(replicas, None, wish),
-                            tight,
-                        )
-                    });
+                let open = followed_by(sealed, settled);
+                let wish = Wish { target: factor.into(), assigned: &assigned, open };
+                let Judgement { urgency, kept, tight, follows } = judged
+                    .entry((factor, replicas, is_uploaded, open))
+                    .or_insert_with(|| Judgement::of(holders, replicas, wish, is_uploaded));
                 if let Some(urgency) = *urgency
                     && !paused.contains(&id)
                 {
@@ -80,6 +97,8 @@ impl Survey {
                     if few.insert((sealed.max_timestamp, id)) && few.len() > RELIEF_MAX {
                         few.pop_last();
                     }
+                } else if *follows && !paused.contains(&id) && following.len() < BACKLOG_MAX {
+                    following.push(id);
                 }
                 if holders.needs_check(replicas, kept) {
                     if urgency.is_none() && !paused.contains(&id) && to_check.len() < BACKLOG_MAX {
@@ -92,7 +111,7 @@ impl Survey {
         }
         let relief = oldest.into_values().flatten().map(|(_, id)| id);
         let copies = by_urgency.into_values().flatten().chain(relief);
-        let backlog = copies.chain(to_check).take(BACKLOG_MAX).collect();
+        let backlog = copies.chain(to_check).chain(following).take(BACKLOG_MAX).collect();
         Self { backlog, sets, arrived: arrived(metadata) }
     }
 }
