@@ -12,10 +12,10 @@ RECORDS = 10_000
 READY = {IMAGE: "Kafka Server started", REDPANDA_IMAGE: "Successfully started Redpanda!"}
 
 
-def start(engine: Engine, image: str) -> float:
+def start(engine: Engine, image: str, *options: str) -> float:
     """The seconds from `docker run` until the log has the line that Testcontainers waits for."""
     began = time.monotonic()
-    container = engine.docker("run", "--detach", "--publish=9092:9092", image).strip()
+    container = engine.docker("run", "--detach", "--publish=9092:9092", *options, image).strip()
     until(image, lambda: READY[image] in engine.logs(container))
     return time.monotonic() - began
 
@@ -27,5 +27,9 @@ def measure(engine: Engine) -> None:
             engine.remove_containers()
             seconds.append(start(engine, image))
         print(f"{image} is ready after {statistics.median(seconds):.2f} s, at most {max(seconds):.2f} s")
-    done = engine.run([python_program(), HERE / "python/client.py", "localhost:9092", "singles", "time", str(RECORDS)])
-    print(done.stdout, end="")
+    client = [python_program(), HERE / "python/client.py"]
+    for place, options in ("a disk", []), ("a tmpfs", ["--tmpfs=/var/lib/redpanda/data"]):
+        engine.remove_containers()
+        start(engine, REDPANDA_IMAGE, *options)
+        done = engine.run([*client, "localhost:9092", "singles", "time", str(RECORDS)])
+        print(f"With the data on {place}:\n{done.stdout}", end="")

@@ -6,6 +6,7 @@ services:
     environment:
       REDPANDA_KAFKA_ADDRESS: 0.0.0.0:9092
       REDPANDA_ADVERTISE_KAFKA_ADDRESS: localhost
+    tmpfs: /var/lib/redpanda/data
     ports: ["9092:9092"]
     healthcheck:
       test: ["CMD", "curl", "-f", "http://localhost:9644/v1/status/ready"]
