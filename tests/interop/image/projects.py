@@ -89,7 +89,7 @@ def init_container(engine: Engine) -> None:
         again = project.compose("run", "--rm", "-T", "init")
         assert again == "customers\norders\n", again
         described = project.shell("broker", "kafka-topics --bootstrap-server broker:29092 --describe")
-        assert "Topic: orders\tPartitionCount: 6\t" in described, described
+        assert re.search(r"Topic: orders\tTopicId: \S{22}\tPartitionCount: 6\t", described), described
         assert "\tConfigs: cleanup.policy=compact,retention.ms=-1\n" in described, described
         write(engine, "localhost:9092", "orders", "a", "b", "c")
         expect(engine, "localhost:9092", "orders", "a", "b", "c")
