@@ -147,6 +147,11 @@ kafka! {
             remedy "see the ACLs: walrusctl acl list";
         DelegationTokenAuthorizationFailed means "no ACL allows this use of the delegation token",
             remedy "see the ACLs: walrusctl acl list";
+        DelegationTokenAuthDisabled means "Walrus has no delegation tokens",
+            remedy "log in with SCRAM, OAUTHBEARER or a certificate";
+        DelegationTokenRequestNotAllowed means "a client without a login has asked about \
+            delegation tokens, which Walrus does not have",
+            remedy "log in with SCRAM, OAUTHBEARER or a certificate";
         SaslAuthenticationFailed means "the user, the password or the token is wrong",
             remedy "correct the login of the client; walrusctl user list shows the users";
         UnsupportedSaslMechanism means "the listener does not offer the client's sasl.mechanism",
@@ -220,8 +225,15 @@ kafka! {
             remedy "correct the number in the client";
         InvalidReplicationFactor means "the cluster has too few nodes for the replication factor",
             remedy "lower the replication factor in the client, or add nodes";
-        InvalidReplicaAssignment means "the assignment names nodes that cannot have replicas",
-            remedy "use the nodes of walrusctl node list";
+        InvalidReplicaAssignment means "the assignment names nodes that cannot have replicas, or \
+            one of several disks",
+            remedy "use the nodes of walrusctl node list, and no directories";
+        TopicDeletionDisabled means "the setting topics.deletion forbids the deletion of topics",
+            remedy "if the topic should go: walrusctl config set topics.deletion=true";
+        LogDirNotFound means "the node has no disk with this path",
+            remedy "use a path of walrusctl disk list";
+        ReplicaNotAvailable means "the partition that is to move to another disk does not exist",
+            remedy "see walrusctl topic get TOPIC";
         InvalidUpdateVersion means "the feature level cannot be set",
             remedy "see walrusctl cluster features";
         BrokerIdNotRegistered means "the node does not exist",
@@ -238,9 +250,9 @@ kafka! {
             remedy "use bootstrap.servers";
         TelemetryTooLarge means "the client pushes more metrics than the node accepts",
             remedy "subscribe to fewer metrics";
-        UnsupportedVersion means "the node does not serve this version of the request, or the \
-            upgrade is not finished",
-            remedy "upgrade the client, or see walrusctl cluster features";
+        UnsupportedVersion means "the node does not serve this version of the request, Walrus \
+            lacks the feature, or the upgrade is not finished",
+            remedy "upgrade the client, or see docs/kafka.md and walrusctl cluster features";
         InvalidRequest means "the request is not valid",
             remedy "correct the client";
         UnknownServerError means "the node has failed in an unexpected way",
