@@ -14,6 +14,15 @@ fn id() -> TransactionalId {
     TransactionalId(text("t"))
 }
 
+fn add_partitions_as_broker() -> AddPartitionsToTxnRequest {
+    let of_client = add_partitions();
+    let transaction = add_partitions_to_txn_request::AddPartitionsToTxnTransaction::default()
+        .with_transactional_id(of_client.v3_and_below_transactional_id)
+        .with_producer_id(of_client.v3_and_below_producer_id)
+        .with_topics(of_client.v3_and_below_topics);
+    AddPartitionsToTxnRequest::default().with_transactions(vec![transaction])
+}
+
 fn add_partitions() -> AddPartitionsToTxnRequest {
     let named =
         add_partitions_to_txn_request::AddPartitionsToTxnTopic::default().with_name(topic());
@@ -60,11 +69,11 @@ fn transactions() -> Vec<(Api, Ask)> {
     vec![
         row(
             Api::AddPartitionsToTxn,
-            |_, _| add_partitions(),
+            |_, version| if version < 4 { add_partitions() } else { add_partitions_as_broker() },
             |r| {
-                vec![
-                    r.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code,
-                ]
+                let of_broker = r.results_by_transaction.iter().flat_map(|one| &one.topic_results);
+                let topics = r.results_by_topic_v3_and_below.iter().chain(of_broker);
+                topics.map(|topic| topic.results_by_partition[0].partition_error_code).collect()
             },
             &[INVALID_PRODUCER_ID_MAPPING],
             AddPartitionsToTxnRequest::default(),

@@ -2,6 +2,8 @@
 //! with an empty one, and with bytes that lie. A key that is advertised and is not in the table
 //! here fails.
 
+mod absent;
+mod cordon;
 mod ecosystem;
 mod groups;
 mod newest;
@@ -95,8 +97,12 @@ fn hostile<R: Request + 'static>(world: &World, version: i16, valid: &R) -> Resu
 }
 
 fn start() -> Result<(tempfile::TempDir, World)> {
+    start_with(NodeSettings::default())
+}
+
+fn start_with(settings: NodeSettings) -> Result<(tempfile::TempDir, World)> {
     let folder = tempfile::tempdir()?;
-    let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
+    let node = Node::start(&folder.path().join("data"), settings)?;
     let mut client = RawClient::connect(node.client_address())?;
     let new = CreatableTopic::default()
         .with_name(topic())
@@ -124,6 +130,7 @@ fn every_advertised_key_and_version_takes_sound_empty_and_hostile_requests() -> 
         table::of_clients(),
         groups::of_groups(),
         table::of_tools(),
+        absent::rows(),
         ecosystem::rows(),
         queues::share(),
         queues::share_offsets(),

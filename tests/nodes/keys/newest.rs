@@ -174,3 +174,29 @@ fn a_streams_group_neither_asks_for_a_description_of_its_topology_nor_has_one() 
     }
     Ok(())
 }
+
+#[test]
+fn a_broker_can_verify_a_partition_only_after_it_was_added_to_the_transaction() -> Result<()> {
+    use add_partitions_to_txn_request::{AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction};
+    let (_directory, world) = start()?;
+    let producer = transactional_commit(&world)?;
+    for (version, partition, verify_only, expected) in [
+        (5, 0, false, None),
+        (5, 0, true, None),
+        (5, 1, true, Some(ResponseError::TransactionAbortable)),
+        (4, 1, true, Some(ResponseError::InvalidTxnState)),
+    ] {
+        let asked = AddPartitionsToTxnTopic::default().with_name(topic());
+        let transaction = AddPartitionsToTxnTransaction::default()
+            .with_transactional_id(producer.transactional_id.clone())
+            .with_producer_id(producer.producer_id)
+            .with_producer_epoch(producer.producer_epoch)
+            .with_verify_only(verify_only)
+            .with_topics(vec![asked.with_partitions(vec![partition])]);
+        let request = AddPartitionsToTxnRequest::default().with_transactions(vec![transaction]);
+        let response = exchange(&world, version, &request)?;
+        let result = &response.results_by_transaction[0].topic_results[0].results_by_partition[0];
+        assert_eq!(error(result.partition_error_code), expected, "{request:?}");
+    }
+    Ok(())
+}
