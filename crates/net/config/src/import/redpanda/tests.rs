@@ -208,12 +208,12 @@ fn nodes_without_ids_get_different_ones() {
         container.expect(&format!("--advertise-rpc-addr {own} --seeds {seeds}"), settings);
     }
     // The seed has id 0, whatever its name is.
-    let mut ids = vec!["id: \"0\"".to_owned()];
+    let mut ids = vec!["id: 0".to_owned()];
     for own in ["panda-0", "panda-2", "other-2", "left", "right"] {
         let imported = container.import(&format!("--advertise-rpc-addr {own} -s panda-1")).unwrap();
         let line = imported.yaml.lines().nth(1).unwrap();
         let id = line.split('#').next().unwrap().trim().to_owned();
-        assert!(id.starts_with("id: \"") && !ids.contains(&id), "{own} has {id}");
+        assert!(id.starts_with("id: ") && !ids.contains(&id), "{own} has {id}");
         ids.push(id);
     }
 }
