@@ -3,28 +3,42 @@
 //! `given.rs` reads a `server.properties`, or the variables of Kafka's images. `listeners.rs`,
 //! `security.rs` and `quorum.rs` translate what has another shape here. `values.rs` translates the
 //! rest by the Kafka names that the settings declare, so a new setting needs no entry here.
-//! `reasons.rs` says why something is left out.
+//! `classes.rs` says which of the others are harmless, and `promises.rs` stops the translation for
+//! those that are not. `reasons.rs` says why something is left out.
 //!
-//! Nothing here reads a file or the environment. Messages name settings, and show the values only
+//! `secured` does the work of `security.rs` for a container, and reads the keystores and JAAS files
+//! that its settings name. Messages name settings, and show the values only
 //! of numbers and addresses, because others may be passwords.
 
+mod classes;
+pub(crate) mod earlier_data;
 mod given;
+mod images;
+mod internal_topics;
 mod listeners;
+mod placeholders;
+mod promises;
 mod quorum;
 mod reasons;
+pub mod redpanda;
+mod secured;
 mod security;
 #[cfg(test)]
 mod tests;
 mod translation;
 mod values;
+mod zookeeper;
 
-use std::{collections::BTreeMap, ffi::OsString};
+use std::{collections::BTreeMap, ffi::OsString, path::Path};
 
 pub(crate) use self::given::describes_a_service;
-pub use self::translation::{Imported, Untranslatable};
 use self::{
     given::{BITNAMI, Entry},
     translation::{Input, Translation},
+};
+pub use self::{
+    secured::{Peers, Secrets, Store, Stores},
+    translation::{Imported, Untranslatable},
 };
 
 /// Translates the text of a `server.properties`.
@@ -35,14 +49,16 @@ use self::{
 /// # Errors
 /// [`Untranslatable`].
 pub fn from_properties(text: &str) -> Result<Imported, Untranslatable> {
-    translate(Translation::new(Input::File, given::from_properties(text)))
+    let mut translation = Translation::new(Input::File, given::from_properties(text));
+    placeholders::fill(&mut translation, None);
+    translate(translation)
 }
 
 /// Translates the variables of the images `apache/kafka`, `confluentinc/cp-kafka` and
 /// `bitnami/kafka`. They override the text of a `server.properties`, which may be empty.
 ///
-/// A container starts with the result although nobody has read it. So every security setting is an
-/// error.
+/// A container starts with the result although nobody has read it. So a security setting that
+/// cannot be kept is an error.
 ///
 /// # Errors
 /// [`Untranslatable`].
@@ -50,16 +66,45 @@ pub fn from_variables(
     env: &BTreeMap<OsString, OsString>,
     properties: &str,
 ) -> Result<Imported, Untranslatable> {
-    let given = given::from_variables(env).above(given::from_properties(properties));
-    translate(Translation::new(Input::Variables, given))
+    from_variables_with_secrets(env, properties, None)
+}
+
+/// The same with a directory for keys and passwords, which TLS and SASL need. The caller writes
+/// [`Imported::secrets`] there.
+///
+/// # Errors
+/// [`Untranslatable`].
+pub fn from_variables_with_secrets(
+    env: &BTreeMap<OsString, OsString>,
+    properties: &str,
+    secrets_dir: Option<&Path>,
+) -> Result<Imported, Untranslatable> {
+    let mut given = given::from_variables(env).above(given::from_properties(properties));
+    given.secrets_dir = secrets_dir.map(Path::to_owned);
+    let mut translation = Translation::new(Input::Variables, given);
+    placeholders::fill(&mut translation, Some(env));
+    images::complete(&mut translation, env);
+    translate(translation)
 }
 
 fn translate(mut translation: Translation) -> Result<Imported, Untranslatable> {
+    promises::check_conflicts(&mut translation);
+    images::name_controller_listener(&mut translation);
     let listeners = listeners::read(&mut translation);
-    security::translate(&mut translation, &listeners);
+    images::check_plaintext(&mut translation, &listeners);
+    let mut pending = None;
+    match translation.input {
+        Input::File => security::translate(&mut translation, &listeners),
+        Input::Variables => pending = Some(secured::translate(&mut translation, &listeners)),
+    }
     values::translate(&mut translation);
     quorum::translate(&mut translation, &listeners);
+    if let Some(pending) = pending {
+        secured::finish(&mut translation, &listeners, pending);
+    }
     values::reconcile(&mut translation);
+    internal_topics::translate(&mut translation);
+    promises::check(&mut translation);
     if translation.input == Input::Variables {
         values::shrink_log(&mut translation);
     }
@@ -71,7 +116,7 @@ fn translate(mut translation: Translation) -> Result<Imported, Untranslatable> {
 pub(crate) fn broker_variables(env: &BTreeMap<OsString, OsString>) -> Vec<String> {
     let mut variables = Vec::new();
     for (name, Entry { label, .. }) in given::from_variables(env).entries {
-        let is_known = values::is_translated(&name) || reasons::is_of_brokers(&name);
+        let is_known = reasons::is_of_brokers(&name);
         if label.starts_with(BITNAMI) || is_known && !reasons::is_of_clients_too(&name) {
             variables.push(label);
         }

@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::{
+    earlier_data,
     given::{Entry, Given},
     reasons,
+    secured::Secrets,
 };
 use crate::{Config, Source, load::Listed};
 
@@ -17,12 +19,14 @@ pub struct Imported {
     pub yaml: String,
     /// One sentence for each setting that is left out or has changed its meaning.
     pub notes: Vec<String>,
+    /// What must be written before a node starts with the file.
+    pub secrets: Option<Secrets>,
 }
 
 /// Kafka's settings are invalid, or a node would not do what they promise.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("Kafka's settings cannot be translated:\n  {}", .0.join("\n  "))]
-pub struct Untranslatable(Vec<String>);
+pub struct Untranslatable(pub(super) Vec<String>);
 
 /// Where Kafka's settings come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -31,15 +35,26 @@ pub(super) enum Input {
     Variables,
 }
 
+/// An obstacle that 0.4.0 did not know.
+struct BrokenPromise {
+    label: String,
+    why: String,
+    next: String,
+}
+
 pub(super) struct Translation {
     pub(super) input: Input,
     /// Each step takes the entries that it deals with.
     pub(super) given: Given,
     pub(super) config: Config,
+    pub(super) secrets: Option<Secrets>,
     /// The settings that are set, each with what it was made from.
     origins: BTreeMap<&'static str, String>,
     notes: Vec<String>,
     obstacles: Vec<String>,
+    broken: Vec<BrokenPromise>,
+    /// What the node does not obey although it starts, for `node.unkept-promises`.
+    pub(super) unkept: Vec<String>,
 }
 
 impl Translation {
@@ -48,9 +63,12 @@ impl Translation {
             input,
             given,
             config: Config::default(),
+            secrets: None,
             origins: BTreeMap::new(),
             notes: Vec::new(),
             obstacles: Vec::new(),
+            broken: Vec::new(),
+            unkept: Vec::new(),
         }
     }
 
@@ -119,15 +137,47 @@ impl Translation {
 
     /// Tells the user something about a setting that is translated.
     pub(super) fn remark(&mut self, label: &str, remark: &str) {
-        self.notes.push(format!("{label}: {remark}"));
+        push_once(&mut self.notes, format!("{label}: {remark}"));
     }
 
     /// Makes the translation fail. It continues, so that the user sees all obstacles at once.
     pub(super) fn reject(&mut self, label: &str, why: &str, next: &str) {
-        self.obstacles.push(format!("{label}: {why}\n    next: {next}"));
+        push_once(&mut self.obstacles, format!("{label}: {why}\n    next: {next}"));
+    }
+
+    /// As [`Self::reject`], unless the node has data from a version that started in spite of this.
+    /// The caller continues with the settings that such a node had.
+    pub(super) fn break_promise(&mut self, label: &str, why: &str, next: &str) {
+        self.broken.push(BrokenPromise { label: label.into(), why: why.into(), next: next.into() });
+    }
+
+    /// Needs the id and the directory of the node.
+    pub(super) fn has_earlier_data(&self) -> bool {
+        let node = &self.config.node;
+        self.origins.contains_key("node.data-dir") && earlier_data::is_in(&node.data_dir, node.id)
+    }
+
+    fn settle_broken_promises(&mut self) {
+        let has_earlier_data = self.has_earlier_data();
+        for BrokenPromise { label, why, next } in std::mem::take(&mut self.broken) {
+            if !has_earlier_data {
+                self.reject(&label, &why, &next);
+                continue;
+            }
+            let remark =
+                format!("{why}; the node starts only because it has earlier data; next: {next}");
+            self.remark(&label, &remark);
+            if !self.unkept.contains(&label) {
+                self.unkept.push(label);
+            }
+        }
+        if !self.unkept.is_empty() {
+            self.set("node.unkept-promises", &self.unkept.join(","), "data of an earlier version");
+        }
     }
 
     pub(super) fn finish(mut self) -> Result<Imported, Untranslatable> {
+        self.settle_broken_promises();
         // After an obstacle some settings are missing, and would cause further messages.
         if self.obstacles.is_empty() {
             for problem in self.config.problems() {
@@ -144,7 +194,7 @@ impl Translation {
         for (label, why) in std::mem::take(&mut self.given.skipped) {
             self.leave_out(&label, &why);
         }
-        Ok(Imported { yaml: self.yaml(), notes: self.notes })
+        Ok(Imported { yaml: self.yaml(), notes: self.notes, secrets: self.secrets })
     }
 
     /// The settings that are set, with their origins as comments. Scalars are written as JSON,
@@ -168,5 +218,12 @@ impl Translation {
             }
         }
         text
+    }
+}
+
+/// Several listeners find the same fault in a setting that they share.
+fn push_once(messages: &mut Vec<String>, message: String) {
+    if !messages.contains(&message) {
+        messages.push(message);
     }
 }

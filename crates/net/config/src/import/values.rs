@@ -2,6 +2,7 @@
 //! the settings declare.
 
 use super::{
+    classes::{self, Safer},
     given::Entry,
     listeners::items,
     translation::{Input, Translation},
@@ -19,6 +20,11 @@ const SYNONYMS: [(&str, &str, i64); 5] = [
     ("log.retention.ms", "log.retention.hours", 3_600_000),
     ("log.roll.ms", "log.roll.hours", 3_600_000),
 ];
+
+/// Before Kafka 3.6, this limited timestamps in both directions.
+const TIMESTAMP_DIFFERENCE: &str = "log.message.timestamp.difference.max.ms";
+const TIMESTAMP_LIMITS: [&str; 2] =
+    ["log.message.timestamp.before.max.ms", "log.message.timestamp.after.max.ms"];
 
 /// The least `security.login-max-ms` other than 0.
 const LOGIN_MS_MIN: u64 = 60_000;
@@ -51,6 +57,11 @@ pub(super) fn translate(translation: &mut Translation) {
     if let Some(directory) = translation.given.data_dir.clone() {
         translation.set("node.data-dir", &directory, "WALRUS_DATA_DIR");
     }
+    if let Some(entry) = translation.take(TIMESTAMP_DIFFERENCE) {
+        for name in TIMESTAMP_LIMITS {
+            translation.given.entries.entry(name.into()).or_insert_with(|| entry.clone());
+        }
+    }
     for target in targets() {
         let mut names = vec![target.name];
         for (name, synonym, _) in SYNONYMS {
@@ -59,11 +70,21 @@ pub(super) fn translate(translation: &mut Translation) {
             }
         }
         let Some((name, mut entry)) = translation.take_first(&names) else { continue };
-        if let Some((_, _, unit)) = SYNONYMS.iter().find(|(_, synonym, _)| *synonym == name)
-            && let Ok(number) = entry.value.parse::<i64>()
-        {
-            // A negative number means "none" in any unit.
-            entry.value = number.saturating_mul(*unit).max(-1).to_string();
+        if has_comment(&entry.value) && !matches!(target.kind, KafkaKind::String) {
+            let why = "Java reads the comment after its value as a part of the value";
+            translation.reject(&entry.label, why, "put the comment on a line of its own");
+            continue;
+        }
+        if let Some((_, _, unit)) = SYNONYMS.iter().find(|(_, synonym, _)| *synonym == name) {
+            match entry.value.parse::<i64>() {
+                // A negative number means "none" in any unit.
+                Ok(number) => entry.value = number.saturating_mul(*unit).max(-1).to_string(),
+                Err(_) if *unit > 1 => {
+                    let why = "it must be a whole number, in the unit of its name";
+                    translation.break_promise(&entry.label, why, "correct it");
+                }
+                Err(_) => {}
+            }
         }
         match target.key {
             "node.data-dir" => directories(translation, &entry),
@@ -73,6 +94,10 @@ pub(super) fn translate(translation: &mut Translation) {
             _ => value(translation, target, &entry),
         }
     }
+}
+
+fn has_comment(value: &str) -> bool {
+    value.contains(" #") || value.contains("\t#")
 }
 
 fn directories(translation: &mut Translation, entry: &Entry) {
@@ -93,9 +118,14 @@ fn directories(translation: &mut Translation, entry: &Entry) {
 }
 
 fn value(translation: &mut Translation, target: Target, entry: &Entry) {
-    let Target { key, kind, .. } = target;
+    let Target { key, name, kind } = target;
     let Entry { label, value } = entry;
-    let Err(why) = translation.try_set(key, value, label) else { return };
+    let Err(why) = translation.try_set(key, value, label) else {
+        if has_comment(value) {
+            translation.remark(label, "as in Kafka, the comment after its value is a part of it");
+        }
+        return;
+    };
     let is_valid_for_kafka = match kind {
         KafkaKind::Int | KafkaKind::Short | KafkaKind::Long => value.parse::<i64>().is_ok(),
         KafkaKind::Double => value.parse::<f64>().is_ok(),
@@ -109,13 +139,41 @@ fn value(translation: &mut Translation, target: Target, entry: &Entry) {
     // Who asks for messages of 100 MiB is better served by the maximum than by the default.
     let setting = translation.config.settings().into_iter().find(|setting| setting.key == key);
     let nearest = setting.and_then(|setting| setting.slot.nearest(value));
-    match nearest {
-        Some(nearest) => {
+    let is_text = matches!(kind, KafkaKind::String | KafkaKind::List);
+    match (classes::guard_of(name), nearest) {
+        (Some((subject, safer)), nearest) if !is_as_safe(nearest.as_deref(), value, safer) => {
+            let subject = subject.name();
+            let why = format!("it is a promise about {subject}, and becomes {key}, which {why}");
+            translation.break_promise(label, &why, "choose such a value");
+            // Only a node with earlier data gets this far, and it has run with that value.
+            if let Some(nearest) = nearest {
+                translation.set(key, &nearest, label);
+            }
+        }
+        (_, Some(nearest)) => {
             translation.set(key, &nearest, label);
             translation.remark(label, &format!("{nearest} applies, because {key} {why}"));
         }
-        None => translation.leave_out(label, &format!("{key} {why}")),
+        // A text is a name or a rule, for which no default can stand in.
+        (_, None) if is_text => {
+            translation.break_promise(
+                label,
+                &format!("it becomes {key}, which {why}"),
+                "correct it",
+            );
+        }
+        (_, None) => translation.leave_out(label, &format!("{key} {why}")),
     }
+}
+
+/// Whether `nearest` protects at least as much as `given`.
+fn is_as_safe(nearest: Option<&str>, given: &str, safer: Safer) -> bool {
+    // A negative number means that there is no limit.
+    let size = |number: &str| number.parse::<u64>().unwrap_or(u64::MAX);
+    nearest.is_some_and(|nearest| match safer {
+        Safer::Greater => size(nearest) >= size(given),
+        Safer::Less => size(nearest) <= size(given),
+    })
 }
 
 /// Kafka accepts some combinations that Walrus rejects. This raises the limit that is in the way.
@@ -127,8 +185,21 @@ pub(super) fn reconcile(translation: &mut Translation) {
     raise(translation, "client.request-bytes-max", message, "topics.message-bytes-max");
     let request = u64::from(translation.config.client.request_bytes_max);
     raise(translation, "memory.requests-bytes-max", request, "client.request-bytes-max");
-    if translation.config.security.login_max_ms != 0 {
-        raise(translation, "security.login-max-ms", LOGIN_MS_MIN, "what all clients accept");
+    if (1..LOGIN_MS_MIN).contains(&translation.config.security.login_max_ms)
+        && let Some(label) = translation.origin("security.login-max-ms")
+    {
+        let why = format!("a login would last longer: Walrus ends none before {LOGIN_MS_MIN} ms");
+        translation.break_promise(&label, &why, &format!("use {LOGIN_MS_MIN} or more"));
+        translation.set("security.login-max-ms", &LOGIN_MS_MIN.to_string(), &label);
+    }
+    let client = &translation.config.client;
+    if client.connections_per_ip_max == 0
+        && client.network.address_limits.is_empty()
+        && let Some(label) = translation.origin("client.connections-per-ip-max")
+    {
+        let next = "list the IP addresses of the clients in max.connections.per.ip.overrides";
+        translation.break_promise(&label, "it is 0, and no address has a limit of its own", next);
+        translation.set("client.connections-per-ip-max", "1", &label);
     }
 }
 
