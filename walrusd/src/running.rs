@@ -303,6 +303,10 @@ type ClientPort = (ListenerId, TcpListener);
 
 /// Accepts clients on all listeners, with common limits.
 async fn accept(clients: &[ClientPort], frontend: &Arc<Frontend>, tasks: &Tasks) {
+    // A node that only votes has no such listener, and must run all the same.
+    if clients.is_empty() {
+        return frontend.broker.draining().await;
+    }
     if frontend.awaits_restore(&frontend.broker.metadata()) {
         info!("clients wait for walrusctl cluster restore");
         drop(

@@ -7,12 +7,12 @@ use super::{
     given::Entry,
     listeners::{Listener, Listeners, items, words},
     translation::{Input, Translation},
+    zookeeper,
 };
 use crate::{Host, HostPort};
 
-/// Settings that are greater than 1 only where there are several brokers.
-const REPLICATION_FACTORS: [&str; 2] =
-    ["offsets.topic.replication.factor", "transaction.state.log.replication.factor"];
+/// From a container, these names lead to its machine, which does not forward the peer port.
+const MACHINE_SUFFIXES: [&str; 2] = [".docker.internal", ".containers.internal"];
 
 /// One of Kafka's controllers. `controller.quorum.bootstrap.servers` has no ids.
 struct Voter {
@@ -23,37 +23,63 @@ struct Voter {
 pub(super) fn translate(translation: &mut Translation, listeners: &Listeners) {
     cluster_id(translation);
     let roles = translation.take("process.roles");
-    if let Some(roles) = &roles
-        && !words(&roles.value).iter().any(|role| role == "BROKER")
-    {
-        let why = "this is not a broker, and Walrus has no separate controllers";
-        let next = match translation.input {
-            Input::File => "import the file of a broker",
-            Input::Variables => {
-                "remove the controllers; give the brokers the roles broker,controller and a \
-                 controller listener, and list them as the voters"
-            }
-        };
-        translation.reject(&roles.label, why, next);
-        return;
+    let given_roles = roles.as_ref().map(|roles| words(&roles.value)).unwrap_or_default();
+    let is_broker = roles.is_none() || given_roles.iter().any(|role| role == "BROKER");
+    let is_controller = given_roles.iter().any(|role| role == "CONTROLLER");
+    match &roles {
+        Some(roles) if !is_broker && is_controller => only_controller(translation, &roles.label),
+        Some(roles) if !is_broker => {
+            translation.reject(&roles.label, "it has no role of Kafka", "use broker,controller");
+        }
+        _ if listeners.clients.is_empty() => {
+            let next = "add one, like PLAINTEXT://:9092";
+            translation.reject(&listeners.origin, "there is no valid listener for clients", next);
+        }
+        _ => {}
     }
-    if listeners.clients.is_empty() {
-        let next = "add one, like PLAINTEXT://:9092";
-        translation.reject(&listeners.origin, "there is no valid listener for clients", next);
-    }
-    if let Some(zookeeper) = translation.take("zookeeper.connect") {
-        without_zookeeper(translation, &zookeeper);
-    }
+    let zookeeper = translation.take("zookeeper.connect");
     let quorum = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"];
     let quorum = translation.take_first(&quorum).map(|(_, entry)| entry);
     if translation.given.names_peers {
-        if let Some(quorum) = quorum {
-            translation.leave_out(&quorum.label, "WALRUS_PEERS or WALRUS_JOIN is set");
+        for entry in quorum.iter().chain(&zookeeper) {
+            translation.leave_out(&entry.label, "WALRUS_PEERS or WALRUS_JOIN is set");
         }
         open_peer_port(translation, listeners, None, "WALRUS_PEERS or WALRUS_JOIN");
     } else if let Some(quorum) = quorum {
-        translate_voters(translation, listeners, &quorum);
+        if let Some(zookeeper) = zookeeper {
+            translation.leave_out(&zookeeper.label, &format!("{} overrides it", quorum.label));
+        }
+        translate_voters(translation, listeners, &quorum, is_controller);
+    } else if let Some(connect) = zookeeper {
+        zookeeper::translate(translation, listeners, &connect);
+    } else if let Some(roles) = roles
+        && is_broker != is_controller
+    {
+        let why = "a node with one role has other nodes, and no setting names them";
+        let next = format!("set {}", translation.label("controller.quorum.voters"));
+        translation.break_promise(&roles.label, why, &next);
     }
+}
+
+fn only_controller(translation: &mut Translation, label: &str) {
+    translation.set("node.controller-only", "true", label);
+    // The node binds its client port for a moment, and that must not be in anybody's way.
+    translation.set("client.host", "127.0.0.1", label);
+    translation.set("client.port", "0", label);
+    // A controller often has no other directory, and its volume is mounted there.
+    let has_directory =
+        translation.origin("node.data-dir").is_some_and(|origin| origin != "WALRUS_DATA_DIR");
+    if !has_directory && let Some(directory) = translation.take("metadata.log.dir") {
+        translation.set("node.data-dir", &directory.value, &directory.label);
+    }
+}
+
+/// Keeps a node from creating a cluster before a person has said where the others are.
+pub(super) fn await_others(translation: &mut Translation, evidence: &str) {
+    translation.set("cluster.await-bootstrap", "true", evidence);
+    let remark = "there are other brokers, so the node creates no cluster by itself; replace \
+                  cluster.await-bootstrap by cluster.peers";
+    translation.remark(evidence, remark);
 }
 
 fn cluster_id(translation: &mut Translation) {
@@ -78,35 +104,12 @@ fn cluster_id(translation: &mut Translation) {
     }
 }
 
-fn without_zookeeper(translation: &mut Translation, zookeeper: &Entry) {
-    let entries = &translation.given.entries;
-    let is_above_one = |entry: &Entry| entry.value.parse::<i64>().is_ok_and(|factor| factor > 1);
-    let has_copies =
-        REPLICATION_FACTORS.iter().any(|name| entries.get(*name).is_some_and(is_above_one));
-    let has_default_copies = translation.origin("topics.replication-factor").is_some()
-        && translation.config.topics.replication_factor > 1;
-    let set_peers = "set WALRUS_PEERS to the same list on all of them, like \
-                     kafka1:6001,kafka2:6001,kafka3:6001";
-    let why = match translation.input {
-        Input::File => {
-            "Walrus needs no ZooKeeper; for several nodes set cluster.peers and raft.host".into()
-        }
-        Input::Variables if translation.given.names_peers => "Walrus needs no ZooKeeper".into(),
-        Input::Variables if has_copies || has_default_copies => {
-            let why = "a replication factor above 1 means several brokers; they cannot find each \
-                       other through ZooKeeper, and each would be a cluster of its own";
-            translation.reject(&zookeeper.label, why, set_peers);
-            return;
-        }
-        Input::Variables => format!(
-            "Walrus needs no ZooKeeper, and this node is a cluster of its own; if there are \
-             several brokers, {set_peers}"
-        ),
-    };
-    translation.leave_out(&zookeeper.label, &why);
-}
-
-fn translate_voters(translation: &mut Translation, listeners: &Listeners, quorum: &Entry) {
+fn translate_voters(
+    translation: &mut Translation,
+    listeners: &Listeners,
+    quorum: &Entry,
+    is_controller: bool,
+) {
     let label = &quorum.label;
     let voters: Option<Vec<Voter>> = items(&quorum.value).map(voter).collect();
     let Some(mut voters) = voters else {
@@ -116,31 +119,68 @@ fn translate_voters(translation: &mut Translation, listeners: &Listeners, quorum
     // The first of `cluster.peers` creates the cluster, so all nodes need the same order.
     voters.sort_by_key(|voter| (voter.id, voter.address.to_string()));
     let node = translation.config.node.id;
-    let mut own = None;
-    if let Some(controller) = &listeners.controller {
-        own = voters.iter().find(|voter| match voter.id {
-            Some(id) => id == node,
-            None => voter.address.host.is_loopback() && voter.address.port == controller.bind.port,
-        });
-        if own.is_none() && voters.iter().any(|voter| voter.id.is_some()) {
-            let why = format!("it does not have the id of this controller, {}", node.0);
-            translation.reject(label, &why, "correct the list or the id of the node");
-            return;
-        }
-    } else if translation.input == Input::File {
-        let why = "Walrus has no separate controllers; list the brokers in cluster.peers, and \
-                   set raft.host";
-        translation.leave_out(label, why);
+    let controller_port = listeners.controller.as_ref().map(|controller| controller.bind.port);
+    let own = voters.iter().find(|voter| match voter.id {
+        Some(id) => id == node,
+        None => voter.address.host.is_loopback() && Some(voter.address.port) == controller_port,
+    });
+    let has_ids = voters.iter().any(|voter| voter.id.is_some());
+    if own.is_none() && controller_port.is_some() && has_ids {
+        let why = format!("it does not have the id of this controller, {}", node.0);
+        translation.reject(label, &why, "correct the list or the id of the node");
         return;
-    } else {
-        translation.remark(label, "this node waits for these nodes, which must be brokers too");
     }
-    let is_open = open_peer_port(translation, listeners, own.map(|own| &own.address.host), label);
+    let is_separate_broker = own.is_none() && controller_port.is_none();
+    if is_separate_broker && is_controller {
+        let why = "this node is a controller, and has neither a controller listener nor its id in the list";
+        translation.break_promise(label, why, "add a listener like CONTROLLER://:9093");
+    } else if is_separate_broker && translation.input == Input::File {
+        let remark = "the node joins these controllers, so they must run Walrus too; or list the \
+                      brokers in cluster.peers instead";
+        translation.remark(label, remark);
+    }
     let is_alone = own.is_some() && voters.len() == 1;
+    // A sole voter without a controller listener may have the port of another listener.
+    if let Some(own) = own
+        && controller_port.is_none()
+        && (!is_alone || translation.config.node.controller_only)
+    {
+        translation.set("raft.port", &own.address.port.to_string(), label);
+    }
+    let host = match own {
+        Some(own) => Some(own.address.host.clone()),
+        None if is_separate_broker => host_of_broker(translation, listeners, &voters),
+        None => None,
+    };
+    let is_open = open_peer_port(translation, listeners, host.as_ref(), label);
     if is_open && !is_alone {
         let peers: Vec<String> = voters.iter().map(|voter| voter.address.to_string()).collect();
         translation.set("cluster.peers", &peers.join(","), label);
     }
+}
+
+/// Kafka's controllers never connect to a broker, so no setting has an address for that.
+fn host_of_broker(
+    translation: &Translation,
+    listeners: &Listeners,
+    voters: &[Voter],
+) -> Option<Host> {
+    if voters.iter().all(|voter| voter.address.host.is_localhost()) {
+        return voters.first().map(|voter| voter.address.host.clone());
+    }
+    host_for_containers(translation, listeners)?.parse().ok()
+}
+
+/// The host by which other containers reach this one.
+pub(super) fn host_for_containers(
+    translation: &Translation,
+    listeners: &Listeners,
+) -> Option<String> {
+    let is_of_container = |host: &&Host| {
+        !host.is_loopback() && !MACHINE_SUFFIXES.iter().any(|end| host.as_str().ends_with(end))
+    };
+    let advertised = listeners.inter_broker().and_then(Listener::host).filter(is_of_container);
+    advertised.map(Host::to_string).or_else(|| translation.given.host_name.clone())
 }
 
 /// Parses `ID@HOST:PORT` or `HOST:PORT`. The latter may begin with the name of a listener.
@@ -152,8 +192,8 @@ fn voter(text: &str) -> Option<Voter> {
     Some(Voter { id: None, address: address.parse().ok()? })
 }
 
-/// Lets other nodes connect, and returns whether that is possible. `listed` is the host that the
-/// voters have for this node.
+/// Lets other nodes connect, and returns whether that is possible. `listed` is the host by which
+/// the voters know this node.
 fn open_peer_port(
     translation: &mut Translation,
     listeners: &Listeners,
@@ -170,6 +210,7 @@ fn open_peer_port(
             Input::File => {
                 let why = format!("{why}; set cluster.peers, raft.host and raft.advertise-host");
                 translation.leave_out(origin, &why);
+                await_others(translation, origin);
             }
             Input::Variables => {
                 translation.reject(origin, why, "advertise the inter-broker listener with a host");
