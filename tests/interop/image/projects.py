@@ -99,16 +99,16 @@ def init_container(engine: Engine) -> None:
 
 
 def zookeeper(engine: Engine) -> None:
-    # Walrus never connects to ZooKeeper, so a container that only runs can stand in for it.
+    # A single broker starts although its ZooKeeper is silent. `tests/interop/settings/run` has a real one.
     engine.run(["docker", "build", "--tag", "confluentinc/cp-zookeeper:7.4.4", "-"],
                text='FROM debian:bookworm-slim\nCMD ["sleep", "infinity"]\n')
     with running(engine, "zookeeper") as project:
         write(engine, "localhost:29092", "events", "hello")
         expect(engine, "localhost:29092", "events", "hello", "seed")
         brokers = project.shell("kafka", "kafka-broker-api-versions --bootstrap-server localhost:9092")
-        assert brokers.startswith("kafka:9092 (id: 7 rack: null) -> (\n"), brokers
+        assert brokers.startswith("kafka:9092 (id: 1001 rack: null) -> (\n"), brokers
         log = project.compose("logs", "kafka")
-        assert "KAFKA_ZOOKEEPER_CONNECT is ignored" in log, log
+        assert "ZooKeeper does not respond, so this node is a cluster of its own" in log, log
 
 
 def zookeeper_three(engine: Engine) -> None:

@@ -1,4 +1,4 @@
-# Three brokers that have found each other through ZooKeeper. This is the one shape that needs a further line.
+# Three brokers whose ZooKeeper is removed. They need a further line to find each other.
 x-environment: &environment
   WALRUS_PEERS: kafka-1:6001,kafka-2:6001,kafka-3:6001
   KAFKA_ZOOKEEPER_CONNECT: zookeeper:2181

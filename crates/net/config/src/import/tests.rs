@@ -1,3 +1,6 @@
+mod clusters;
+mod promises;
+
 use super::*;
 use crate::{Config, Flags, Source};
 
@@ -202,14 +205,8 @@ fn all_nodes_of_a_quorum_get_the_same_peers_and_their_own_address() {
 fn variables_that_a_node_would_not_live_up_to_are_rejected_by_name() {
     for variables in [
         "KAFKA_LISTENERS=PLAINTEXT://:1,BROKER://:2,SSL://:3",
-        "KAFKA_SSL_KEYSTORE_PASSWORD=hunter2",
-        "KAFKA_LISTENER_NAME_BROKER_PLAIN_SASL_JAAS_CONFIG=hunter2",
-        "KAFKA_OPTS=-Djava.security.auth.login.config=hunter2",
         "KAFKA_AUTHORIZER_CLASS_NAME=A",
-        "KAFKA_SUPER_USERS=User:a",
-        "KAFKA_CLIENT_PASSWORDS=hunter2",
-        "KAFKA_PROCESS_ROLES=controller",
-        "KAFKA_ZOOKEEPER_CONNECT=z KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=3",
+        "KAFKA_PROCESS_ROLES=worker",
         "KAFKA_NUM_PARTITIONS=hunter2",
         "KAFKA_NODE_ID=-5",
         "KAFKA_LISTENERS=localhost:9092",
@@ -250,25 +247,8 @@ fn a_node_warns_of_the_variables_of_a_broker_and_does_not_obey_them() {
 }
 
 #[test]
-fn an_empty_cleanup_policy_stays_empty_and_a_short_login_is_raised() {
+fn an_empty_cleanup_policy_stays_empty() {
     check(&from_properties("log.cleanup.policy=").unwrap(), "topics.cleanup-policy=");
-    let short = from_properties("connections.max.reauth.ms=10000").unwrap();
-    check(&short, "security.login-max-ms=60000");
-}
-
-#[test]
-fn protection_that_no_client_listener_shows_stops_the_start_too() {
-    for words in [
-        "KAFKA_SECURITY_INTER_BROKER_PROTOCOL=SASL_SSL",
-        "KAFKA_CONTROLLER_LISTENER_NAMES=C \
-         KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=C:SASL_SSL,PLAINTEXT:PLAINTEXT",
-        "KAFKA_LISTENER_NAME_MY_PORT_SSL_CLIENT_AUTH=required",
-        "JAVA_TOOL_OPTIONS=-Djava.security.auth.login.config=/jaas",
-        "KAFKA_CFG_LISTENERS=PLAINTEXT://:9092 KAFKA_LISTENERS=SASL_SSL://:9092",
-    ] {
-        let why = of_variables(words).map(drop).expect_err(words).to_string();
-        assert!(why.contains("security settings are not translated"), "{why}");
-    }
 }
 
 #[test]
