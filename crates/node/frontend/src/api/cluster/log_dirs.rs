@@ -1,5 +1,9 @@
 //! DescribeLogDirs, versions 1 to 5: the disks of this node and the size of each partition on
-//! them. A partition may have segments on several.
+//! them.
+//!
+//! Tools expect a partition in one directory of each node that Metadata names. So a partition with
+//! segments on several disks is shown on the one with most of it, and a node that has only some old
+//! segments does not show it.
 //!
 //! Sealed segments count with their size in the metadata if this node is one of their replicas,
 //! open ones with the bytes that are written on this node.
@@ -12,7 +16,7 @@ use std::{
 
 use tracing::warn;
 use walrus_admin_api::disk::{DiskState, NodeDisk};
-use walrus_broker::{Broker, disk};
+use walrus_broker::{Broker, disk, disks::cordoned};
 use walrus_host::spawn_blocking;
 use walrus_metadata::{Chain, Metadata, Topic};
 use walrus_types::{PartitionIndex, ReplicaId, SegmentId, TopicPartition};
@@ -42,7 +46,11 @@ pub(crate) async fn begin(
     let looking = Arc::clone(frontend);
     // The size of an open segment may have to be read from disk.
     let looked = spawn_blocking(move || {
-        looking.broker.disks.states().iter().map(|disk| describe(&looking, &wanted, disk)).collect()
+        let disks = looking.broker.disks.states();
+        let mut results: Vec<_> =
+            disks.iter().map(|disk| describe(&looking, &wanted, disk)).collect();
+        show_once(&mut results);
+        results
     });
     let results = looked.await.unwrap_or_else(|why| {
         warn!(%why, "DescribeLogDirs failed: the sizes of segments could not be read");
@@ -77,13 +85,38 @@ fn describe(
     };
     let space = disk::space_of(&member);
     let bytes = |bytes: Option<u64>| bytes.map_or(-1, |bytes| i64::try_from(bytes).unwrap_or(-1));
-    offline(disk)
+    let metadata = frontend.broker.metadata();
+    let is_listed = |id| frontend.lists(&metadata, id, identity.node);
+    let mut result = offline(disk);
+    result.is_cordoned |= cordoned(&metadata, identity.node).contains(&member.path);
+    result
         .with_error_code(0)
-        .with_topics(topics(&frontend.broker.metadata(), wanted, has, |id| {
-            open_bytes(frontend, id)
-        }))
+        .with_topics(topics(&metadata, wanted, is_listed, has, |id| open_bytes(frontend, id)))
         .with_total_bytes(bytes(space.map(|space| space.total_bytes + space.reserved_bytes)))
         .with_usable_bytes(bytes(space.map(|space| space.free_bytes)))
+}
+
+/// Leaves each partition in the directory that has most of it, with its size on the whole node.
+fn show_once(results: &mut [DescribeLogDirsResult]) {
+    let mut sizes: BTreeMap<(TopicName, i32), Vec<(i64, usize)>> = BTreeMap::new();
+    for (directory, result) in results.iter().enumerate() {
+        for topic in &result.topics {
+            for partition in &topic.partitions {
+                let parts = sizes.entry((topic.name.clone(), partition.partition_index));
+                parts.or_default().push((partition.partition_size, directory));
+            }
+        }
+    }
+    for (directory, result) in results.iter_mut().enumerate() {
+        for DescribeLogDirsTopic { name, partitions, .. } in &mut result.topics {
+            partitions.retain_mut(|partition| {
+                let parts = &sizes[&(name.clone(), partition.partition_index)];
+                partition.partition_size = parts.iter().map(|(bytes, _)| bytes).sum();
+                parts.iter().max().is_some_and(|(_, largest)| *largest == directory)
+            });
+        }
+        result.topics.retain(|topic| !topic.partitions.is_empty());
+    }
 }
 
 fn wanted(request: DescribeLogDirsRequest) -> RequestedPartitions {
@@ -108,6 +141,7 @@ fn open_bytes(frontend: &Frontend, id: SegmentId) -> u64 {
 fn topics(
     metadata: &Metadata,
     wanted: &RequestedPartitions,
+    is_listed: impl Fn(TopicPartition) -> bool,
     has: impl Fn(SegmentId, &[ReplicaId]) -> bool,
     open_bytes: impl Fn(SegmentId) -> u64,
 ) -> Vec<DescribeLogDirsTopic> {
@@ -127,7 +161,7 @@ fn topics(
             .filter_map(|(index, chain)| {
                 let id = TopicPartition { topic: topic.id, partition: *index };
                 let bytes = bytes_of(chain, id, &has, &open_bytes)?;
-                Some(partition(*index, bytes))
+                is_listed(id).then(|| partition(*index, bytes))
             })
             .collect();
         if !partitions.is_empty() {
@@ -197,6 +231,7 @@ mod tests {
         let topics = topics(
             &world.metadata,
             &wanted(request),
+            |_| true,
             |_, all| all.iter().any(|replica| replica.storage == own),
             |_| 100,
         );
@@ -210,6 +245,18 @@ mod tests {
             all.map(|partition| (partition.partition_index, partition.partition_size)).collect()
         };
         topics.iter().map(|topic| (topic.name.to_string(), sizes(topic))).collect()
+    }
+
+    #[test]
+    fn a_partition_on_several_disks_is_shown_once_with_its_whole_size() {
+        let directory = |sizes: &[(i32, u64)]| {
+            let partitions = sizes.iter().map(|(at, bytes)| partition(PartitionIndex(*at), *bytes));
+            let topic = DescribeLogDirsTopic::default().with_partitions(partitions.collect());
+            DescribeLogDirsResult::default().with_topics(vec![topic])
+        };
+        let mut results = [directory(&[(0, 5), (1, 9)]), directory(&[(0, 7), (1, 1)])];
+        show_once(&mut results);
+        assert_eq!(results, [directory(&[(1, 10)]), directory(&[(0, 12)])]);
     }
 
     #[test]

@@ -407,11 +407,13 @@ impl Gathering {
         let metadata = self.frontend.broker.metadata();
         let chain = metadata.partition(partition.id()).ok_or(Unavailable::Unknown)?;
         let log_start = marks.log_start.max(chain.log_start());
+        let nearer = partition.nearer(&metadata, chain, &self.rack, wanted.from);
         let mut records = Records {
             commit: marks.high_watermark,
             last_stable: marks.last_stable.max(log_start),
             log_start,
-            nearer: partition.nearer(&metadata, chain, &self.rack, wanted.from),
+            // Clients do not follow a redirection to a node that Metadata does not name.
+            nearer: nearer.filter(|node| self.frontend.lists(&metadata, partition.id(), *node)),
             ..Records::default()
         };
         if records.nearer.is_some() {

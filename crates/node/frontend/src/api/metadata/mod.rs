@@ -4,7 +4,7 @@
 //! `view.rs` describes a topic.
 
 pub(crate) mod all_topics;
-mod replicas;
+pub(crate) mod replicas;
 pub(crate) mod sums;
 pub(crate) mod view;
 

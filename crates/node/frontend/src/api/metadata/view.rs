@@ -17,7 +17,7 @@ use walrus_wire::kafka_protocol::{
 };
 
 use super::{replicas::Partition, sums::Sums};
-use crate::{access::Access, api::topics, codes::Refusal};
+use crate::{access::Access, api::topics, codes::Refusal, frontend::Frontend};
 
 /// All operations on a topic, which Kafka returns without an authorizer: one bit for each
 /// `AclOperation` by its code (3 Read to 8 Describe, 10 and 11 for configs).
@@ -53,6 +53,20 @@ impl ClusterView {
     pub(super) fn is_led_by_lost(&self, topic: &Topic) -> bool {
         let mut partitions = topic.partitions().iter();
         partitions.any(|(_, chain)| self.lost.contains(&chain.open().leader.node))
+    }
+}
+
+impl Frontend {
+    /// Whether Metadata names the node as a replica of the partition.
+    pub(crate) fn lists(&self, metadata: &Metadata, id: TopicPartition, node: NodeId) -> bool {
+        let Some(topic) = metadata.topic(id.topic) else { return false };
+        let Some(chain) = topic.partition(id.partition) else { return false };
+        let lag = self.broker.controller.lag();
+        let sealed = self.sums.of(metadata, id, chain);
+        let factor = topic.factor_of(chain).into();
+        let listed = Partition { metadata, chain, sealed: &sealed, factor }
+            .listed(|follower| lag.is_in_sync(id, chain.open().key.epoch, follower));
+        listed.replicas.contains(&node)
     }
 }
 

@@ -15,7 +15,7 @@ use walrus_wire::kafka_protocol::{
     messages::{AlterPartitionReassignmentsRequest, BrokerId, TopicName},
 };
 
-use crate::codes::Refusal;
+use crate::{api::metadata::replicas::Partition, codes::Refusal};
 
 /// A partition of the request.
 #[derive(Debug)]
@@ -60,7 +60,7 @@ pub(super) fn plan(
         }
         if let Some(known) = known {
             if !may_change_factor {
-                refuse_other_factors(known, &mut planned[before..]);
+                refuse_other_factors(metadata, known, &mut planned[before..]);
             } else if !metadata.features().allows(Feature::Pins) {
                 refuse_partial_change(known, &mut planned[before..]);
             }
@@ -140,7 +140,8 @@ fn check_nodes(metadata: &Metadata, replicas: &[BrokerId]) -> Result<Vec<NodeId>
         if !seen.insert(*id) {
             return refuse(format!("the broker {} more than once.", id.0));
         }
-        match metadata.node(*id).map(|node| node.state) {
+        let broker = metadata.node(*id).filter(|node| !node.is_controller_only());
+        match broker.map(|node| node.state) {
             None | Some(NodeState::Removed) => {
                 return refuse(format!("broker {}, but no such broker is registered.", id.0));
             }
@@ -165,12 +166,13 @@ impl PlannedAssignment {
 }
 
 /// Rejects partitions whose replication factor would change, unless a cancellation takes it back.
-fn refuse_other_factors(topic: &Topic, planned: &mut [PlannedAssignment]) {
+fn refuse_other_factors(metadata: &Metadata, topic: &Topic, planned: &mut [PlannedAssignment]) {
     for change in planned {
         let Some(chain) = topic.partition(PartitionIndex(change.index)) else { continue };
         let present = usize::from(topic.factor_of(chain));
         if let Some(given) = change.factor()
             && given != present
+            && given != listed_factor(metadata, chain, present)
             && !change.is_cancellation
         {
             let why = format!(
@@ -180,6 +182,15 @@ fn refuse_other_factors(topic: &Topic, planned: &mut [PlannedAssignment]) {
             change.outcome = Err(Refusal::new(ResponseError::InvalidReplicationFactor, why));
         }
     }
+}
+
+/// The replication factor that tools read from Metadata. They must be able to send that list back.
+fn listed_factor(metadata: &Metadata, chain: &Chain, factor: usize) -> usize {
+    if chain.assignment().is_some() {
+        return factor;
+    }
+    let sealed = chain.sum_by_replicas();
+    Partition { metadata, chain, sealed: &sealed, factor }.listed(|_node| true).replicas.len()
 }
 
 /// Rejects partitions that would have another replication factor than the rest of their topic.

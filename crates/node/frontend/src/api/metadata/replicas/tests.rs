@@ -87,17 +87,17 @@ fn a_node_that_returns_is_in_sync_when_it_has_the_segments_that_it_missed() {
 fn a_partition_is_under_replicated_until_its_sealed_segments_have_their_copies() {
     let mut metadata = cluster(5, "142");
     fake::apply(&mut metadata, &fake::fence(3, 1));
-    assert_eq!(shown(&metadata, 3, "123 124"), "142/12/");
+    assert_eq!(shown(&metadata, 3, "123 124"), "123/12/3");
     assert_eq!(shown(&metadata, 3, "125 124"), "142/142/");
     assert_eq!(shown(&metadata, 3, "123b 124"), "142/142/");
     fake::apply(&mut metadata, &fake::fence(5, 1));
-    assert_eq!(shown(&metadata, 3, "135 123"), "142/1/");
+    assert_eq!(shown(&metadata, 3, "135 123"), "135/1/35");
 }
 
 #[test]
 fn a_node_with_the_last_copy_of_a_segment_is_a_further_replica() {
     let mut metadata = cluster(3, "2");
-    assert_eq!(shown(&metadata, 1, "1 2"), "21/21/");
+    assert_eq!(shown(&metadata, 1, "1 2"), "21/2/");
     assert_eq!(shown(&metadata, 1, "1b 2"), "2/2/");
     fake::apply(&mut metadata, &fake::fence(1, 1));
     assert_eq!(shown(&metadata, 1, "1 2"), "21/2/1");
@@ -107,9 +107,9 @@ fn a_node_with_the_last_copy_of_a_segment_is_a_further_replica() {
 fn each_segment_survives_the_loss_of_all_nodes_that_are_not_listed() {
     let mut metadata = cluster(6, "12");
     assert_eq!(shown(&metadata, 2, "23"), "12/12/");
-    assert_eq!(shown(&metadata, 2, "34 43 56"), "1235/1235/");
+    assert_eq!(shown(&metadata, 2, "34 43 56"), "135/13/");
     fake::apply(&mut metadata, &fake::fence(2, 1));
-    assert_eq!(shown(&metadata, 2, "23"), "123/13/2");
+    assert_eq!(shown(&metadata, 2, "23"), "123/1/2");
 }
 
 #[test]
@@ -139,4 +139,48 @@ fn a_reassignment_shows_both_sets_and_a_new_node_is_in_sync_when_it_has_everythi
 fn a_cluster_that_has_never_had_enough_nodes_lists_those_that_it_has() {
     assert_eq!(shown(&cluster(1, "1"), 3, "1"), "1/1/");
     assert_eq!(shown(&cluster(2, "12"), 3, "12"), "12/12/");
+}
+
+#[test]
+fn a_dead_holder_takes_the_place_of_a_follower_that_is_not_at_fault() {
+    for (open, factor, sealed, expected) in [
+        ("142", 3, "123", "123/12/3"),
+        ("412", 3, "123", "413/41/3"),
+        ("14", 2, "13", "13/1/3"),
+        ("451", 3, "123 451", "413/41/3"),
+        ("542", 3, "132 134 534", "5423/542/3"),
+    ] {
+        let mut metadata = cluster(5, open);
+        fake::apply(&mut metadata, &fake::fence(3, 1));
+        assert_eq!(shown(&metadata, factor, sealed), expected, "{open} after {sealed}");
+    }
+}
+
+/// All sets of `size` nodes out of five, as digits.
+fn sets(size: u32) -> Vec<String> {
+    let masks = (0_u32..32).filter(|mask| mask.count_ones() == size);
+    let digits = |mask: u32| (1..=5).filter(move |node| mask & 1 << (node - 1) != 0);
+    masks.map(|mask| digits(mask).map(|node| node.to_string()).collect()).collect()
+}
+
+#[test]
+fn either_of_two_replicas_in_sync_can_stop_wherever_the_segments_are() {
+    for (factor, open) in [(1, "1"), (2, "12"), (3, "123")] {
+        for dead in ['2', '4', '6'] {
+            let mut metadata = cluster(6, open);
+            fake::apply(&mut metadata, &fake::fence(dead.to_string().parse().unwrap(), 1));
+            let all = [sets(1), sets(2), sets(3)].concat();
+            for (first, second) in all.iter().flat_map(|one| all.iter().map(move |two| (one, two)))
+            {
+                let listed = shown(&metadata, factor, &format!("{first} {second}"));
+                let in_sync = listed.split('/').nth(1).unwrap();
+                for stopped in in_sync.chars().filter(|node| in_sync != node.to_string()) {
+                    let remains =
+                        |set: &str| set.chars().any(|node| node != dead && node != stopped);
+                    let is_readable = remains(open) && remains(first) && remains(second);
+                    assert!(is_readable, "{listed} for {first} {second} {open} without {dead}");
+                }
+            }
+        }
+    }
 }
