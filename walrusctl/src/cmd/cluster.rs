@@ -98,7 +98,9 @@ async fn form(
     }
     let mut preview = Preview::new(Danger::Moderate, format!("the node at {at} will {what}"));
     if peer.is_some() {
-        preview = preview.unknown("whether that cluster responds, and accepts the node");
+        preview = preview
+            .effect(walrus_admin_api::cluster::OLD_SEGMENTS_FOLLOW)
+            .unknown("whether that cluster responds, and accepts the node");
     }
     // The journal that takes a reason exists only when the node is in its cluster.
     let waits = wait.wait || consent.reason().is_some();

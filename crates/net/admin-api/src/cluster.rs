@@ -164,7 +164,14 @@ pub struct Segments {
     /// Open segments of pinned partitions whose replication factor is not that of their topic.
     #[serde(default)]
     pub other_factor: u64,
+    /// Sealed segments that still have to be copied to the nodes to which their partition has moved.
+    #[serde(default)]
+    pub following: u64,
 }
+
+/// What a plan says when a node gets its share of the partitions.
+pub const OLD_SEGMENTS_FOLLOW: &str = "partitions with one or two replicas that move to the node \
+    take their old segments along, in the background; those with more replicas copy nothing";
 
 /// Topics in [`AffectedTopics::topics`], at most. `topics_more` counts the others.
 pub const TOPICS_NAMED_MAX: usize = 3;
@@ -182,6 +189,7 @@ pub struct Affected {
     pub below_target: AffectedTopics,
     pub crowded: AffectedTopics,
     pub other_factor: AffectedTopics,
+    pub following: AffectedTopics,
     /// For each rack, the partitions that could not be written without it.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub needing_rack: BTreeMap<String, u64>,

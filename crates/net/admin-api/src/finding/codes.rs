@@ -261,6 +261,10 @@ codes! {
         RackCrowded = "rack_crowded", "warning",
             means "segments have more replicas in one rack than necessary",
             remedy "wait: they move, if the other racks have room";
+        SegmentsFollow = "segments_follow", "note",
+            means "[old segments](placement.md#when-old-segments-move) are not yet on the nodes to \
+                 which their partitions have moved",
+            remedy "wait: they are copied, if those disks are less than 80 % full";
         FactorsDiffer = "factors_differ", "note",
             means "[pinned](placement.md#pins) partitions differ from the replication factor of \
                  their topic",
@@ -393,6 +397,15 @@ codes! {
             means "the files of nodes [disagree about a \
                 setting](settings.md#when-the-files-of-nodes-differ) that must be equal",
             remedy "give the cluster one value: `walrusctl config set`";
+        PromiseNotKept = "promise_not_kept", "warning",
+            means "a node with data from 0.4.0 or earlier runs with [settings of \
+                Kafka](kafka-settings.md#nodes-with-older-data) that protect something, and that it \
+                does not obey",
+            remedy "correct or remove them; the start of the node logs the reason for each";
+        InternalTopicFactor = "internal_topic_factor", "warning",
+            means "an internal topic has a lower replication factor than its \
+                [setting](kafka-settings.md#internal-topics), because it is older than that",
+            remedy "`walrusctl topic replication-factor`";
         DiskFilling = "disk_filling", "warning",
             means "the disk will be full within an hour, at both the current and the recent \
                 write rate. Writes of other programs count only below 10 % free space",

@@ -19,6 +19,7 @@ pub(super) fn findings(status: &ClusterStatus) -> Vec<Finding> {
         short_of_copies,
         rack_crowded,
         below_target,
+        segments_follow,
         factors_differ,
     ];
     rules.iter().filter_map(|rule| rule(status)).collect()
@@ -143,6 +144,20 @@ fn below_target(status: &ClusterStatus) -> Option<Finding> {
         start_or_else(affected, "wait: they are copied when all nodes are active again")
     };
     Some(with_topics(note(FindingCode::BelowTarget, "cluster", what), affected).next(next))
+}
+
+fn segments_follow(status: &ClusterStatus) -> Option<Finding> {
+    let affected = &status.affected.following;
+    let what = match status.segments.following {
+        0 => return None,
+        1 => "1 old segment is not yet on the nodes to which its partition has moved".to_owned(),
+        many => format!(
+            "{many} old segments are not yet on the nodes to which their partitions have moved"
+        ),
+    };
+    let next = "wait: they are copied at the rate repair.mib-per-second, to disks that are less \
+         than 80 % full; until then, Kafka's tools may show further replicas";
+    Some(with_topics(note(FindingCode::SegmentsFollow, "cluster", what), affected).next(next))
 }
 
 fn factors_differ(status: &ClusterStatus) -> Option<Finding> {

@@ -293,6 +293,7 @@ fn segments_are_judged_by_whether_somebody_misses_them_now() {
         (Segments { unreachable: 1, ..none }, Verdict::Failed, "unreachable"),
         (Segments { crowded: 1, ..none }, Verdict::Degraded, "rack_crowded"),
         (Segments { other_factor: 1, ..none }, Verdict::Ok, "factors_differ"),
+        (Segments { following: 1, ..none }, Verdict::Ok, "segments_follow"),
         (Segments { losses: 1, ..none }, Verdict::Degraded, "loss"),
         (Segments { below_target: 2, repairable: 2, ..none }, Verdict::Degraded, "short_of_copies"),
         (Segments { below_target: 2, ..none }, Verdict::Ok, "below_target"),
@@ -416,6 +417,7 @@ fn all_troubles() -> Vec<(ClusterStatus, Vec<NodeCheck>)> {
         losses: 1,
         crowded: 1,
         other_factor: 1,
+        following: 1,
     };
     let mut fenced = ClusterStatus { segments, ..cluster(3) };
     fenced.nodes[1].state = NodeState::Fenced;

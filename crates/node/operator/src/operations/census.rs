@@ -10,9 +10,8 @@ use walrus_admin_api::{
     cluster::{Affected, AffectedTopics, Segments, TOPICS_NAMED_MAX},
     node::Holding,
 };
-use walrus_metadata::{
-    Alike, Metadata, Node, NodeState, ReplicaId, SegmentKey, SetReplicas, Topic,
-};
+use walrus_controller::placement::must_follow;
+use walrus_metadata::{Alike, Chain, Metadata, Node, ReplicaId, SegmentKey, SetReplicas, Topic};
 use walrus_types::{NodeId, PartitionIndex, StorageId, TopicPartition};
 
 use super::{racks::Racks, tally::Tally};
@@ -81,7 +80,7 @@ impl NodeStatuses {
     fn take(metadata: &Metadata) -> Self {
         let state = |(id, node): (&NodeId, &Arc<Node>)| {
             let serves = node.state.serves();
-            let active = node.state == NodeState::Active;
+            let active = node.takes_segments();
             (*id, NodeStatus { storage: node.storage, serves, active })
         };
         let of: Vec<(NodeId, NodeStatus)> = metadata.nodes().iter().map(state).collect();
@@ -155,8 +154,13 @@ fn take_with(
                 census.segments.leaderless += 1;
                 found.leaderless.note(*index, states.absent(&chain.open().replicas));
             }
-            let sealed = tally.of(TopicPartition { topic: topic.id, partition: *index }).iter();
-            let sealed = sealed.map(|sum| {
+            let sums = tally.of(TopicPartition { topic: topic.id, partition: *index });
+            let following = following(metadata, chain, sums, target);
+            if following > 0 {
+                census.segments.following += following;
+                found.following.note(*index, []);
+            }
+            let sealed = sums.iter().map(|sum| {
                 let Alike { segments, bytes, is_uploaded, .. } = *sum;
                 (&sum.replicas, Kind::Sealed { segments, bytes, is_uploaded })
             });
@@ -183,6 +187,18 @@ fn take_with(
         census.holdings.entry(leader.node).or_default().leads += u64::from(leases);
     }
     census
+}
+
+/// The sealed segments that have all their copies, but not where the partition has moved.
+fn following(metadata: &Metadata, chain: &Chain, sums: &[Alike], target: usize) -> u64 {
+    let open = metadata.settled_replicas(chain);
+    if open.len() != target {
+        return 0;
+    }
+    let follows = |sum: &&Alike| {
+        !sum.is_uploaded && sum.replicas.len() >= target && must_follow(&sum.replicas, open)
+    };
+    sums.iter().filter(follows).map(|sum| sum.segments).sum()
 }
 
 /// What is counted at once.
@@ -222,6 +238,7 @@ struct TopicDeficits {
     below_target: Deficit,
     crowded: Deficit,
     other_factor: Deficit,
+    following: Deficit,
 }
 
 /// The first partition of a topic with a deficit, and the nodes whose return would help.
@@ -260,6 +277,7 @@ impl TopicDeficits {
         self.below_target.add_to(topic, &mut all.below_target);
         self.crowded.add_to(topic, &mut all.crowded);
         self.other_factor.add_to(topic, &mut all.other_factor);
+        self.following.add_to(topic, &mut all.following);
     }
 }
 

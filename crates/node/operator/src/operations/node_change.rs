@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use walrus_admin_api::{
     ApiError, Code,
+    cluster::OLD_SEGMENTS_FOLLOW,
     disk::NodeDisks,
     health::count,
     node::{Change, Holding},
@@ -137,7 +138,7 @@ pub(super) fn leaders_of(metadata: &Metadata, id: NodeId) -> (usize, usize) {
         other != id
             && metadata
                 .node(other)
-                .is_some_and(|node| node.state == NodeState::Active && !node.has_leaders_drained())
+                .is_some_and(|node| node.takes_segments() && !node.has_leaders_drained())
     };
     let led = || metadata.led_by(|leader| leader.node == id).map(|(_, chain)| chain.open());
     let free =
@@ -231,6 +232,9 @@ fn undrain(id: NodeId, node: &Node, plan: &mut Plan) {
             format!("{id} becomes active: it gets partitions and replicas again")
         }
     });
+    if node.drains {
+        plan.effects.push(OLD_SEGMENTS_FOLLOW.to_owned());
+    }
 }
 
 fn remove(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
@@ -390,7 +394,7 @@ fn removed(id: NodeId, node: &Node, plan: &mut Plan) -> bool {
 
 fn active_beside(metadata: &Metadata, id: NodeId) -> usize {
     let others = metadata.nodes().iter().filter(|(other, _)| **other != id);
-    others.filter(|(_, node)| node.state == NodeState::Active).count()
+    others.filter(|(_, node)| node.takes_segments()).count()
 }
 
 fn topics_wanting_more(metadata: &Metadata, nodes: usize) -> usize {

@@ -57,6 +57,11 @@ impl Planner for Request {
         );
         let mut judged =
             planned(Steer::Relieve { node, bytes_left: has.saturating_sub(bytes) }, bytes, effect);
+        judged.effects.push(format!(
+            "segments of topics with one or two replicas return after {} days if their partition \
+             is still on {node}, and its disk is less than 80 % full",
+            repair::RELIEVED_DAYS
+        ));
         judged.impact.bytes_copy = bytes;
         // The size of a node changes all the time.
         judged.work_varies = true;
