@@ -1,6 +1,6 @@
 //! Settings as Kafka's broker configs, for DescribeConfigs.
 
-use super::{CLIENT, Config, HostPort, KafkaKind, Source, topics::internal};
+use super::{CLIENT, Config, HostPort, KafkaKind, Source, topic::internal};
 
 /// A setting as a Kafka broker config.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,16 +1,13 @@
 //! Sections `topics`, `segments` and `producers`: defaults for topics that do not set a config.
 
-pub(crate) mod internal;
-
 use std::{fmt, str::FromStr};
 
 use walrus_types::limits::{BATCH_BYTES_MAX, TOPIC_PARTITIONS_MAX};
 
-use self::internal::InternalTopics;
 use super::{
     kafka_kind::KafkaKind,
     setting::{Conflict, Section, Setting, Switch, bytes, millis, parsed, whole},
-    topic::ConfigDefaults,
+    topic::{ConfigDefaults, internal::InternalTopics},
 };
 
 /// When a batch is flushed to disk.

@@ -7,6 +7,7 @@
 pub mod copied;
 mod defaults;
 mod entry;
+pub(crate) mod internal;
 mod of_node;
 mod redpanda;
 mod table;
@@ -21,6 +22,7 @@ use walrus_metadata::limits::CONFIG_VALUE_BYTES_MAX;
 use walrus_types::{limits, units};
 
 use self::entry::Field;
+use self::internal::InternalTopics;
 pub use self::{
     defaults::ConfigDefaults,
     entry::{Entry, Role},
@@ -31,7 +33,7 @@ pub use self::{
     },
     values::{Values, list},
 };
-use crate::{retention, topics::internal::InternalTopics};
+use crate::retention;
 
 /// Who sets the timestamps of a batch (`message.timestamp.type`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

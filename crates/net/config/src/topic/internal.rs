@@ -53,7 +53,7 @@ impl InternalTopics {
         }
     }
 
-    pub(super) fn settings(&mut self) -> Vec<Setting<'_>> {
+    pub(crate) fn settings(&mut self) -> Vec<Setting<'_>> {
         let Self { offsets, transactions } = self;
         vec![
             Setting::new(
