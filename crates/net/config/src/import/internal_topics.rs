@@ -20,6 +20,7 @@ pub(super) fn translate(translation: &mut Translation) {
             }
         }
     }
+    remark_on_default_factor(translation);
     share_groups(translation);
     let least = translation.config.text_of(TRANSACTIONS_MIN_INSYNC);
     let stops_transactions = !matches!(least.as_str(), "0" | "1") && is_alone(translation);
@@ -29,6 +30,16 @@ pub(super) fn translate(translation: &mut Translation) {
     {
         translation.set(TRANSACTIONS_MIN_INSYNC, "0", &label);
         translation.break_promise(&label, "a single node has one replica", "set it to 1");
+    }
+}
+
+/// Kafka's default is one replica. More protect more, but they also cost more.
+fn remark_on_default_factor(translation: &mut Translation) {
+    let has_default = translation.origin("topics.replication-factor").is_none();
+    if has_default && !is_alone(translation) && !translation.config.node.controller_only {
+        let factor = translation.config.topics.replication_factor;
+        let remark = format!("it is not set, so the default is {factor}; in Kafka it is 1");
+        translation.remark(&translation.label("default.replication.factor"), &remark);
     }
 }
 
