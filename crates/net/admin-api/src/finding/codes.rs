@@ -398,13 +398,10 @@ codes! {
                 setting](settings.md#when-the-files-of-nodes-differ) that must be equal",
             remedy "give the cluster one value: `walrusctl config set`";
         PromiseNotKept = "promise_not_kept", "warning",
-            means "a node with data from 0.4.0 or earlier runs with [settings of \
-                Kafka](kafka-settings.md#nodes-with-older-data) that protect something, and that it \
-                does not obey",
-            remedy "correct or remove them; the start of the node logs the reason for each";
+            means "the node [ignores a protective setting](kafka-settings.md#nodes-with-older-data)",
+            remedy "correct or remove the setting; the start of the node logs the reason";
         InternalTopicFactor = "internal_topic_factor", "warning",
-            means "an internal topic has a lower replication factor than its \
-                [setting](kafka-settings.md#internal-topics), because it is older than that",
+            means "an internal topic has [too few replicas](kafka-settings.md#internal-topics)",
             remedy "`walrusctl topic replication-factor`";
         DiskFilling = "disk_filling", "warning",
             means "the disk will be full within an hour, at both the current and the recent \
