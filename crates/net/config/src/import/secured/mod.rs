@@ -86,6 +86,7 @@ pub(super) fn finish(translation: &mut Translation, listeners: &Listeners, mut p
             translation.remark(&cause, remark);
         }
     }
+    pending.jaas.take_java_options(translation);
     pending.settings.leave_out_unused(translation);
 }
 

@@ -21,7 +21,10 @@ pub(super) fn protect(
     pending: &mut Pending,
     listeners: &Listeners,
 ) -> Peers {
-    let is_alone = !translation.config.cluster.expects_others() && !translation.given.names_peers;
+    let has_others = translation.config.cluster.expects_others()
+        || translation.given.names_peers
+        || translation.origin("cluster.zookeeper-required").is_some();
+    let is_alone = !has_others;
     let found = match listeners.protected_between_nodes.first() {
         Some((name, protocol)) => {
             secret_of(translation, pending, listeners, (name, *protocol), is_alone)
@@ -78,10 +81,7 @@ fn secret_of(
         && listeners.controller.is_none()
         && !listeners.controller_names.is_empty()
     {
-        let why = format!("the separate controllers use PLAINTEXT and lack the secret of {name}");
-        let next = "give the controller listener SASL or SSL on all nodes, or give every node the \
-                    roles broker,controller";
-        return Err(Obstacle { why, next });
+        check_voters(translation, name)?;
     }
     let mut client_auth = ClientAuth::None;
     if protocol.has_tls() {
@@ -116,4 +116,18 @@ fn secret_of(
         pending.has_authorizer && !security.allow_unprotected && client_auth != ClientAuth::None;
     let super_user_of = if admits_only_some { Some(Box::new(security.clone())) } else { None };
     Ok(Peers::Certificate { stores, super_user_of, is_alone })
+}
+
+/// A voter knows the secret of the inter-broker listener only if it is a broker too. The settings of
+/// this broker do not say that, but separate controllers nearly always have the word in their names.
+fn check_voters(translation: &mut Translation, listener: &str) -> Result<(), Obstacle> {
+    let next =
+        "give the controller listener SASL or SSL on all nodes, or make the voters brokers too";
+    if translation.config.text_of("cluster.peers").to_ascii_lowercase().contains("controller") {
+        let why = format!("separate controllers with PLAINTEXT lack the secret of {listener}");
+        return Err(Obstacle { why, next });
+    }
+    let remark = format!("the voters need it too; if they are only controllers, {next}");
+    translation.remark(&format!("the listener {listener}"), &remark);
+    Ok(())
 }

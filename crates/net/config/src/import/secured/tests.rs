@@ -76,7 +76,7 @@ fn check_listener(imported: &Imported, port: u16, protocol: &str, client_auth: &
     let has_tls = protocol.ends_with("SSL");
     let has_sasl = protocol.starts_with("SASL");
     assert_eq!(tls, if has_tls { Tls::Required } else { Tls::Off });
-    assert_eq!(logins.0, [if has_sasl { Login::Plain } else { Login::None }]);
+    assert_eq!((logins.are_required(), logins.has(Login::Plain)), (has_sasl, has_sasl));
     let asked = listener.client_auth.unwrap_or(config.security.client_auth).to_string();
     if has_tls {
         assert_eq!(asked, if has_sasl { "none" } else { client_auth });
@@ -160,10 +160,13 @@ fn what_cannot_be_kept_is_rejected_with_its_cause() {
 
 #[test]
 fn a_protected_broker_does_not_open_its_peer_port_for_separate_controllers() {
-    let more = ["PROCESS_ROLES=broker", "LISTENERS=A://:1,B://:2", "NODE_ID=4", THREE_VOTERS];
-    let why = translated(["SSL", "SSL", "PLAINTEXT"], &more).unwrap_err();
+    let broker = ["PROCESS_ROLES=broker", "LISTENERS=A://:1,B://:2", "NODE_ID=4"];
+    let separate = [&broker[..], &["CONTROLLER_QUORUM_VOTERS=1@controller-1:3"]].concat();
+    let why = translated(["SSL", "SSL", "PLAINTEXT"], &separate).unwrap_err();
     assert!(why.contains("separate controllers"), "{why}");
-    assert!(translated(["SSL"; 3], &more).is_ok());
+    assert!(translated(["SSL"; 3], &separate).is_ok());
+    let beside_a_broker = translated(["SSL", "SSL", "PLAINTEXT"], &broker).unwrap();
+    assert_eq!(loaded(&beside_a_broker).security.peer_trust, PeerTrust::Certificate);
 }
 
 #[test]

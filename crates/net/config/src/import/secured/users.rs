@@ -45,6 +45,8 @@ pub(super) enum Role {
 pub(super) struct Jaas {
     /// The sections of the JAAS file, if there is one.
     file: Option<BTreeMap<String, Vec<Module>>>,
+    /// The setting that names this file.
+    label: Option<String>,
     /// Bitnami's users for clients.
     of_bitnami: Vec<Account>,
     /// The users of `kafka-storage format --add-scram`.
@@ -66,11 +68,19 @@ impl Jaas {
                 let why = format!("{} has a placeholder ${{...}}", path.display());
                 translation.reject(&label, &why, "write the value itself");
             }
+            jaas.label = Some(label);
         }
         if settings.has_bitnami_users {
             jaas.of_bitnami = bitnami_clients(translation, settings);
         }
         jaas
+    }
+
+    /// Keeps the variable with Java's options from being reported as ignored.
+    pub(super) fn take_java_options(&self, translation: &mut Translation) {
+        let Some(label) = &self.label else { return };
+        translation.given.entries.retain(|_, entry| entry.label != *label);
+        translation.remark(label, "the users of its JAAS file apply, and no other Java option");
     }
 
     /// The login modules of a listener for a mechanism. `None` if JAAS says nothing about it.
