@@ -40,7 +40,8 @@ USER 1000
 WORKDIR /home/appuser
 VOLUME /var/lib/kafka/data /etc/kafka/secrets
 EXPOSE 9092
-CMD ["/etc/kafka/docker/run"]
+# Compose files for cp-kafka mount directories at /etc/kafka, so the command is not the link there.
+CMD ["/opt/kafka/lib/start"]
 
 # This is Debian 12 with curl and wget, which health checks use.
 FROM buildpack-deps:bookworm-curl AS redpanda
