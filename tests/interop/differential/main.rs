@@ -23,6 +23,9 @@ use shape::Shape;
 
 /// Telemetry: Kafka has it only with a plugin that takes what clients push.
 const OURS_ALONE: &[i16] = &[71, 72];
+/// Keys that Walrus rejects with an answer of its own. `tests/interop/rights` compares their codes
+/// with Kafka's, except for the last two, which came with Kafka 4.4.
+const ONLY_REJECTED: [i16; 10] = [38, 80, 81, 83, 84, 85, 86, 87, 93, 94];
 
 /// What stands where a broker's answer has no such field.
 const ABSENT: &str = "absent";
@@ -58,7 +61,8 @@ fn requests<'a>(cases: &'a [Case], kafka: &Served, walrus: &Served) -> Result<Ve
         requests.extend(wanted.into_iter().map(|version| (case, version)));
     }
     let has_case = |key: &i16| cases.iter().any(|case| case.key == *key);
-    let without = walrus.keys().find(|key| !has_case(key) && !OURS_ALONE.contains(key));
+    let is_exempt = |key: &i16| OURS_ALONE.contains(key) || ONLY_REJECTED.contains(key);
+    let without = walrus.keys().find(|key| !has_case(key) && !is_exempt(key));
     ensure!(without.is_none(), "no case asks key {without:?}");
     Ok(requests)
 }

@@ -2,6 +2,7 @@
 
 #![expect(clippy::too_many_lines, reason = "tables: a row for each case")]
 
+mod absent;
 mod consumers;
 mod groups;
 mod offsets;
@@ -91,6 +92,7 @@ pub(crate) fn all() -> Vec<Case> {
         consumers::cases(),
         transactions::cases(),
         queues::cases(),
+        absent::cases(),
     ];
     tables.into_iter().flatten().collect()
 }
