@@ -93,7 +93,7 @@ fn a_promise_that_a_node_has_run_without_is_a_finding_until_it_is_removed() {
     let health_with = |settings: process::Outcome| {
         fs::write(&file, settings.text().unwrap()).unwrap();
         let node = Node::spawn(walrusd(&["--dev", "--config"]).arg(&file)).ready();
-        node.get("admin", "/v1/health").to_string()
+        node.get("admin", "/v1/self").to_string()
     };
     assert_eq!(import("false", "").status, 2);
     assert!(health_with(import("true", "the volume")).contains("does not obey the volume"));

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use walrus_config::dynamic::Settings;
+use walrus_config::dynamic::{DELETION, Settings};
 use walrus_metadata::{
     Command, ConfigResource, Metadata, OWN_CONFIGS, Reply as Answer, SetConfigs,
 };
@@ -191,12 +191,35 @@ fn set_now(metadata: &Metadata, resource: ConfigResource) -> change::Set {
     .unwrap_or_default()
 }
 
+/// Whether the command enables the deletion of topics, or removes the value that disables it. That
+/// setting protects topics from clients, so clients must not lift it.
+fn may_allow_deletion(metadata: &Metadata, command: &Command) -> bool {
+    let Command::SetConfigs(sets) = command else { return false };
+    for SetConfigs { resource, changes } in sets {
+        let Some((_, new)) = changes.iter().find(|(name, _)| name == DELETION) else { continue };
+        let is_changed = set_now(metadata, *resource).get(DELETION) != new.as_ref();
+        if is_changed && new.as_deref() != Some("false") {
+            return true;
+        }
+    }
+    false
+}
+
 /// Proposes the valid changes and returns kind, name, error code and message of each resource.
 async fn carry_out(
     frontend: &Frontend,
     mut parts: Vec<ResourceChange>,
     validate_only: bool,
 ) -> Vec<(i8, StrBytes, i16, Option<StrBytes>)> {
+    let metadata = frontend.broker.metadata();
+    for part in &mut parts {
+        if part.outcome.as_ref().is_ok_and(|command| may_allow_deletion(&metadata, command)) {
+            part.outcome = Err(Refusal::invalid(
+                "As in Kafka, a client cannot change delete.topic.enable; an administrator can, \
+                 with walrusctl config set topics.deletion=true",
+            ));
+        }
+    }
     if !validate_only {
         let mut sets = Vec::new();
         let mut of_sets = Vec::new();
