@@ -77,7 +77,26 @@ pub const SETTINGS_CONFIG: &str = "walrus.settings";
 pub(crate) const LEADERS_DRAINED: &str = "walrus.leaders.drained";
 pub(crate) const CHOSEN_VOTER: &str = "walrus.voter";
 
+impl Address {
+    const NO_HOST: &str = "none";
+
+    /// The client address of a node that only votes on the metadata.
+    pub fn none() -> Self {
+        Self { host: Self::NO_HOST.into(), port: 0 }
+    }
+}
+
 impl Node {
+    /// Whether it only votes on the metadata. It stores no segments, and clients do not see it.
+    pub fn is_controller_only(&self) -> bool {
+        self.addresses.client.port == 0 && self.addresses.client.host == Address::NO_HOST
+    }
+
+    /// Whether new segments can be placed on it.
+    pub fn takes_segments(&self) -> bool {
+        self.state == NodeState::Active && !self.is_controller_only()
+    }
+
     /// Whether an operator wants it to lead nothing. This outlasts restarts.
     pub fn has_leaders_drained(&self) -> bool {
         self.configs.contains_key(LEADERS_DRAINED)

@@ -121,7 +121,7 @@ impl Metadata {
     pub fn emptied_nodes(&self) -> BTreeSet<NodeId> {
         let mut unused = Vec::new();
         for (id, node) in &self.nodes {
-            if node.state == NodeState::Active && self.open_on(*id) == 0 {
+            if node.takes_segments() && self.open_on(*id) == 0 {
                 unused.push(*id);
             }
         }
@@ -227,14 +227,14 @@ impl Metadata {
     /// was fenced repeatedly (L1). If there is no such node, one that [may lead](Self::may_lead) is
     /// better than none.
     pub fn may_be_given_leases(&self, node: NodeId, now: TimestampMs) -> bool {
-        self.nodes.get(&node).is_some_and(|node| {
-            node.state == NodeState::Active && node.fences.leases_from(now).is_none()
-        })
+        self.nodes
+            .get(&node)
+            .is_some_and(|node| node.takes_segments() && node.fences.leases_from(now).is_none())
     }
 
     /// The number of nodes on which segments can be placed.
     pub fn active_total(&self) -> usize {
-        self.nodes.iter().filter(|(_, node)| node.state == NodeState::Active).count()
+        self.nodes.iter().filter(|(_, node)| node.takes_segments()).count()
     }
 
     /// The leaders of open segments, with the number of these.

@@ -62,7 +62,7 @@ pub fn nodes(metadata: &Metadata, heard: &NodeReports, now: TimestampMs) -> Node
             id: *id,
             storage: node.storage,
             broker_epoch: node.broker_epoch,
-            availability: availability(node.state),
+            availability: availability(node),
             rack: node.rack.clone(),
             may_take_leases: metadata.may_be_given_leases(*id, now),
             silent_ms: heard.silent.get(id).copied(),
@@ -83,8 +83,12 @@ pub fn nodes(metadata: &Metadata, heard: &NodeReports, now: TimestampMs) -> Node
     metadata.nodes().iter().map(node).collect()
 }
 
-const fn availability(state: NodeState) -> Availability {
-    match state {
+fn availability(node: &walrus_metadata::Node) -> Availability {
+    // Placement would fall back on a node in any other state.
+    if node.is_controller_only() {
+        return Availability::Removed;
+    }
+    match node.state {
         NodeState::Active => Availability::Active,
         NodeState::Draining => Availability::Draining,
         NodeState::Fenced => Availability::Fenced,

@@ -117,7 +117,7 @@ impl Outage {
         let active = metadata
             .nodes()
             .iter()
-            .filter(|(id, node)| node.state == NodeState::Active && self.stays(**id))
+            .filter(|(id, node)| node.takes_segments() && self.stays(**id))
             .count();
         let mut found = BTreeMap::<Trouble, Vec<String>>::new();
         let mut moves = 0;
