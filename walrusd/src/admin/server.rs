@@ -123,7 +123,7 @@ impl AdminServer {
             self.accept(listener, registry::CONNECTIONS_MAX, registry.clone());
             self.registry.get_or_insert(address);
         }
-        for at in config.redpanda_admin_listen() {
+        for at in config.redpanda.admin_listen(&config.client.host) {
             let (listener, _) = bind(Port::RedpandaAdmin, at)?;
             self.accept(
                 listener,
@@ -131,7 +131,7 @@ impl AdminServer {
                 redpanda::admin_router(self.sources.clone(), config),
             );
         }
-        for at in config.redpanda_proxy_listen() {
+        for at in config.redpanda.proxy_listen(&config.client.host) {
             let (listener, _) = bind(Port::RedpandaProxy, at)?;
             self.accept(listener, CONNECTIONS_MAX, redpanda::proxy_router());
         }

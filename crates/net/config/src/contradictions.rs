@@ -149,8 +149,8 @@ impl Config {
         ];
         for (key, addresses) in [
             ("registry.port", self.registry_listen()),
-            ("redpanda.admin-port", self.redpanda_admin_listen()),
-            ("redpanda.proxy-port", self.redpanda_proxy_listen()),
+            ("redpanda.admin-port", self.redpanda.admin_listen(&self.client.host)),
+            ("redpanda.proxy-port", self.redpanda.proxy_listen(&self.client.host)),
         ] {
             ports.extend(addresses.into_iter().map(|at| (key, None, at)));
         }

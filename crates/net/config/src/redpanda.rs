@@ -1,7 +1,7 @@
 //! Section `redpanda`: the HTTP ports that scripts for Redpanda wait for.
 
 use crate::{
-    Config, Host, HostPort, PortList,
+    Host, HostPort, PortList,
     listeners::HOST,
     setting::{Section, Setting, maybe},
 };
@@ -41,18 +41,14 @@ impl Section for RedpandaConfig {
     }
 }
 
-impl Config {
+impl RedpandaConfig {
     /// The addresses to bind for Redpanda's health check.
-    pub fn redpanda_admin_listen(&self) -> Vec<HostPort> {
-        PortList::on(self.redpanda.admin_port.as_ref(), self.redpanda_host())
+    pub fn admin_listen(&self, client_host: &Host) -> Vec<HostPort> {
+        PortList::on(self.admin_port.as_ref(), self.host.as_ref().unwrap_or(client_host))
     }
 
     /// The addresses to bind in place of Redpanda's HTTP proxy.
-    pub fn redpanda_proxy_listen(&self) -> Vec<HostPort> {
-        PortList::on(self.redpanda.proxy_port.as_ref(), self.redpanda_host())
-    }
-
-    fn redpanda_host(&self) -> &Host {
-        self.redpanda.host.as_ref().unwrap_or(&self.client.host)
+    pub fn proxy_listen(&self, client_host: &Host) -> Vec<HostPort> {
+        PortList::on(self.proxy_port.as_ref(), self.host.as_ref().unwrap_or(client_host))
     }
 }

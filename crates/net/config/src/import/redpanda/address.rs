@@ -3,11 +3,8 @@
 
 use serde_yaml::Value;
 
-use super::{
-    super::translation::Translation,
-    given::{Given, text_of},
-};
-use crate::{Host, HostPort};
+use super::given::{Given, text_of};
+use crate::{Host, HostPort, import::translation::Translation};
 
 pub(super) const EVERY_ADDRESS: &str = "0.0.0.0";
 

@@ -72,12 +72,27 @@ impl Flag {
     }
 }
 
+/// Words after which a shell would begin another command.
+const SHELL_OPERATORS: [&str; 5] = ["&&", "||", ";", "&", "|"];
+
 /// Compose files often have several words in one argument, so all arguments are split at spaces.
+/// Returns the words before the first operator of a shell, and that operator.
+pub(super) fn words(arguments: &[String]) -> (Vec<&str>, Option<&str>) {
+    let mut words = Vec::new();
+    for word in arguments.iter().flat_map(|argument| argument.split_whitespace()) {
+        if SHELL_OPERATORS.contains(&word) {
+            return (words, Some(word));
+        }
+        words.push(word);
+    }
+    (words, None)
+}
+
 /// The value of a flag is everything up to the next flag. A word before the first flag is returned
 /// as a flag that nobody knows.
-pub(super) fn flags(arguments: &[String]) -> Vec<Flag> {
+pub(super) fn flags(words: &[&str]) -> Vec<Flag> {
     let mut flags: Vec<Flag> = Vec::new();
-    for word in arguments.iter().flat_map(|argument| argument.split_whitespace()) {
+    for &word in words {
         // Backslashes remain where a command for the shell was copied into YAML.
         if matches!(word, "\\" | "--") {
             continue;

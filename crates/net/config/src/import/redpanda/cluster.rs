@@ -6,12 +6,11 @@
 use walrus_types::NodeId;
 
 use super::{
-    super::translation::Translation,
     address::{self, Address, Addresses, EVERY_ADDRESS},
     arguments::{ADVERTISED_RPC, RPC, SEEDS},
     given::{Given, NODE_ID, text_of},
 };
-use crate::HostPort;
+use crate::{HostPort, import::translation::Translation};
 
 const RPC_PORT: u16 = 33145;
 /// Ids from a hash are in this range, above those that people choose.

@@ -3,10 +3,8 @@
 use walrus_host::fs;
 use walrus_types::NodeId;
 
-use super::{
-    super::translation::Translation,
-    given::{DATA_DIRECTORY, Given, text_of},
-};
+use super::given::{DATA_DIRECTORY, Given, text_of};
+use crate::import::translation::Translation;
 
 const DEFAULT: &str = "/var/lib/redpanda/data";
 /// Redpanda keeps its metadata and its topics in these directories.

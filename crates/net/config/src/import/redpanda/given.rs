@@ -11,10 +11,8 @@ use serde_yaml::{Mapping, Value};
 use walrus_host::fs;
 use walrus_settings_file::text as settings;
 
-use super::{
-    super::{given::describes_a_service, translation::Translation},
-    arguments::{self, ADDRESSES, Effect, Flag},
-};
+use super::arguments::{self, ADDRESSES, Effect, Flag};
+use crate::import::{given::describes_a_service, translation::Translation};
 
 const NODE_FILE: &str = "/etc/redpanda/redpanda.yaml";
 /// The file with cluster properties. It is in the directory of the node's file.
@@ -53,7 +51,13 @@ impl Given {
         arguments: &[String],
         env: &BTreeMap<OsString, OsString>,
     ) -> Self {
-        let flags = arguments::flags(arguments);
+        let (words, operator) = arguments::words(arguments);
+        if let Some(operator) = operator {
+            let remark = "the commands after it do not run, because no shell reads these \
+                          arguments; move them to an init container";
+            translation.remark(operator, remark);
+        }
+        let flags = arguments::flags(&words);
         let named = flags.iter().rfind(|flag| flag.effect() == Some(Effect::ConfigFile));
         let node_file = PathBuf::from(named.map_or(NODE_FILE, |flag| &flag.value));
         let mut given = Self::default();
@@ -143,7 +147,7 @@ impl Given {
                     self.put(property, name, list.clone().into());
                 }
                 Some(_) if value.is_empty() => {
-                    translation.reject(name, "it has no value", "add one")
+                    translation.reject(name, "it has no value", "add one");
                 }
                 Some(Effect::ConfigFile) => {}
                 Some(Effect::NodeId) => self.put(NODE_ID, name, value.as_str().into()),

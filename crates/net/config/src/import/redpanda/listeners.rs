@@ -1,12 +1,11 @@
 //! The ports for clients: Kafka's, the registry's, and the two of the section `redpanda`.
 
 use super::{
-    super::translation::Translation,
     address::{self, Address, Addresses, EVERY_ADDRESS},
     arguments::{ADVERTISED_KAFKA, KAFKA, PROXY, REGISTRY},
     given::Given,
 };
-use crate::{ClientListener, HostPort, client_listeners};
+use crate::{ClientListener, HostPort, client_listeners, import::translation::Translation};
 
 const KAFKA_PORT: u16 = 9092;
 const LOOPBACK: &str = "127.0.0.1";

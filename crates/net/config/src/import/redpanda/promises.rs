@@ -3,10 +3,8 @@
 
 use serde_yaml::Value;
 
-use super::{
-    super::translation::Translation,
-    given::{BOOTSTRAP_USER, Given, text_of},
-};
+use super::given::{BOOTSTRAP_USER, Given, text_of};
+use crate::import::translation::Translation;
 
 /// The field of a listener that asks for a login.
 const LOGIN: &str = "authentication_method";

@@ -1,9 +1,7 @@
 //! Cluster properties that have a setting with the same meaning, and Redpanda's defaults.
 
-use super::{
-    super::translation::Translation,
-    given::{DEVELOPER_MODE, Entry, Given, text_of},
-};
+use super::given::{DEVELOPER_MODE, Entry, Given, text_of};
+use crate::import::translation::Translation;
 
 /// The greatest number of milliseconds.
 const FOR_EVER: &str = "9223372036854775807";
@@ -68,6 +66,11 @@ pub(super) fn translate(translation: &mut Translation, given: &mut Given) {
         }
     }
     translate_given(translation, given);
+    let has_peers = !translation.config.cluster.peers.is_empty();
+    if has_peers && translation.origin("topics.replication-factor").is_none() {
+        let remark = "it is not set, so new topics get up to three replicas; Redpanda's get one";
+        translation.remark("default_topic_replications", remark);
+    }
     // Redpanda has one replication factor for all internal topics.
     let replicas = translation.config.text_of(OFFSETS_REPLICAS);
     translation.set("topics.transactions-replication-factor", &replicas, "as for the offsets");

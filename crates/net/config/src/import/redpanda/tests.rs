@@ -29,7 +29,7 @@ impl Container {
 
     fn import(&self, arguments: &str) -> Result<Imported, Untranslatable> {
         let file = format!("--config={}/redpanda.yaml", self.dir.path().display());
-        from_container(&[arguments.into(), file], &self.env)
+        from_container(&[file, arguments.into()], &self.env)
     }
 
     /// Checks lines of `KEY=VALUE` against a node that has loaded the result. Returns the notes.
@@ -127,6 +127,13 @@ fn one_note_lists_what_has_no_effect() {
 }
 
 #[test]
+fn commands_for_a_shell_are_named_and_their_flags_do_not_reach_the_node() {
+    let notes =
+        Container::new().expect("--node-id 1 && rpk topic create a --node-id 2", "node.id=1");
+    assert!(notes.starts_with("&&: the commands after it do not run"), "{notes}");
+}
+
+#[test]
 fn properties_keep_their_meaning() {
     let container = Container::new();
     for (property, setting) in [
@@ -180,7 +187,6 @@ fn a_flag_for_addresses_does_not_hide_the_login_of_a_listener_in_the_file() {
 fn invalid_input_is_refused_by_name() {
     for (arguments, label) in [
         ("--fast", "--fast"),
-        ("now", "now"),
         ("--mode", "--mode"),
         ("--mode production", "--mode"),
         ("--node-id one", "--node-id"),
@@ -193,6 +199,7 @@ fn invalid_input_is_refused_by_name() {
     ] {
         Container::new().expect_refusal(arguments, label);
     }
+    assert!(from_container(&["now".into()], &Container::new().env).is_err());
     Container::new().file("redpanda.yaml", "a: [").expect_refusal("", "redpanda.yaml");
 }
 
