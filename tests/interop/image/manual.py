@@ -23,7 +23,8 @@ def check(engine: Engine, markdown: str, tested: dict[str, str]) -> None:
             printed = engine.run(["sh", "-c", f"exec 2>&1\n{text}"], check=False).stdout
         elif language == "text":
             assert text in printed, f"the commands before\n{text}have printed\n{printed}"
-        elif language != "sh build":
+        # tests/manual/run runs the console blocks.
+        elif language not in ("sh build", "console"):
             assert lines_of(text) in lines_of(tested[language]), f"no case runs this example:\n{text}"
 
 
