@@ -75,6 +75,7 @@ const CHECKS: &[(&str, Then)] = &[
     ("kafka-broker-api-versions --bootstrap-server @", Has("(id: 1 rack: null) -> (\n\tProduce(0): 0 to ")),
     ("kafka-metadata-quorum --bootstrap-server @ describe --status", Has("\nLeaderId:              1\n")),
     ("kafka-metadata-quorum --bootstrap-server @ describe --replication", Has("  Leader\n")),
+    ("kafka-cluster list-endpoints --bootstrap-server @", Has("  unfenced  broker\n")),
     ("cub kafka-ready -b @ 1 5", Prints("")),
     ("cub kafka-ready -b @ 2 0", Fails("1 of 2 brokers")),
     ("kafka-topics --version", Has("Walrus ")),

@@ -35,6 +35,10 @@ fn mistake(root: &Command, words: &str) -> Option<String> {
             if command.get_name() == "help" && TOPICS.iter().any(|(topic, _)| *topic == bare) {
                 return None;
             }
+            // Its tools have command lines of their own, which `compat.rs` runs.
+            if command.get_name() == root.get_name() && bare == "compat" {
+                return None;
+            }
             let is_name = bare.chars().all(|c| c.is_ascii_lowercase() || c == '-');
             match command.find_subcommand(bare) {
                 Some(below) => command = below,

@@ -6,7 +6,7 @@ use clap::{ArgGroup, Parser};
 use walrus_kafka_client::Client;
 use walrus_security::{CLUSTER, Operation, PatternType, Permission, ResourceType, Rule, WILDCARD};
 
-use super::Connection;
+use super::common::Connection;
 use crate::{
     failure::{Failure, Result},
     output::print,

@@ -10,25 +10,38 @@ use walrus_kafka_client::{ApiRange, Quorum, QuorumMember};
 use walrus_types::TimestampMs;
 use walrus_wire::Api;
 
-use super::{Connection, id_text};
+use super::common::{Connection, id_text};
 use crate::{
     cluster::await_brokers,
     failure::{Failure, Result},
     output::{Table, joined, print},
 };
 
-/// Print the id of the cluster. It waits up to 60 s for a broker.
+/// Describe the cluster. It waits up to 60 s for a broker.
 #[derive(Debug, Parser)]
 pub(super) enum ClusterArgs {
     /// Print the id of the cluster
     #[command(infer_long_args = true)]
     #[command(mut_arg("command_config", |arg| arg.short('c').visible_alias("config")))]
     ClusterId(Connection),
+    /// List the brokers
+    #[command(infer_long_args = true)]
+    #[command(mut_arg("command_config", |arg| arg.short('c').visible_alias("config")))]
+    ListEndpoints(Connection),
 }
 
-pub(super) async fn cluster_id(ClusterArgs::ClusterId(connection): ClusterArgs) -> Result<()> {
+pub(super) async fn cluster(args: ClusterArgs) -> Result<()> {
+    let (ClusterArgs::ClusterId(connection) | ClusterArgs::ListEndpoints(connection)) = &args;
     let overview = connection.open().await?.overview().await?;
-    print(format!("Cluster ID: {}\n", overview.cluster_id))
+    if let ClusterArgs::ClusterId(_) = args {
+        return print(format!("Cluster ID: {}\n", overview.cluster_id));
+    }
+    let mut table = Table::titled("ID HOST PORT RACK STATE ENDPOINT_TYPE");
+    for broker in &overview.brokers {
+        let rack = broker.rack.as_deref().unwrap_or("null");
+        table.row(&[&broker.id, &broker.host, &broker.port, &rack, &"unfenced", &"broker"]);
+    }
+    print(table.text())
 }
 
 /// List the brokers, and the versions of the requests that each supports. It fails at once without

@@ -7,7 +7,7 @@ use walrus_admin_api::definition::{DEFAULT_NAME, QuotaEntity};
 use walrus_kafka_client::{Client, ConfigChange, Configured};
 use walrus_login::{Mechanism, Secret};
 
-use super::Connection;
+use super::common::Connection;
 use crate::{
     failure::{Failure, Result},
     output::{joined, print},

@@ -7,13 +7,13 @@ use tokio::time::{Instant, sleep};
 use walrus_admin_api::properties::Values;
 use walrus_kafka_client::{Client, Isolation, Page, Record, Topic};
 
-use super::{Connection, LineProperties, reject_properties};
+use super::common::{Connection, LineProperties, reject_properties};
 use crate::{
+    arguments::pair,
     cluster::{POLL, is_unknown_topic},
     consume::{Consumption, Start},
     failure::{Failure, Result},
     output::note,
-    pair,
 };
 
 const LINE_PROPERTIES: &[&str] = &[

@@ -1,6 +1,6 @@
 //! `create-topics`: the topics of `KAFKA_CREATE_TOPICS`, for the start script of the image.
 //!
-//! This one tool uses the admin port, because the Kafka ports may need a login that the container
+//! It uses the admin port, because the Kafka ports may need a login that the container
 //! does not have.
 
 use std::{collections::BTreeMap, env, path::PathBuf, time::Duration};
@@ -12,10 +12,11 @@ use walrus_admin_api::{
     edit::{Edit, EditRequest, Edited},
     topic,
 };
-use walrus_admin_client::{Client, ClientError, Credentials, LoginSettings};
+use walrus_admin_client::{Client, ClientError};
 
+use super::common::{ADMIN_URL, admin_client};
 use crate::{
-    cluster::{POLL, addresses},
+    cluster::POLL,
     failure::{Failure, Result},
     output::{joined, print},
 };
@@ -23,7 +24,6 @@ use crate::{
 const VARIABLE: &str = "KAFKA_CREATE_TOPICS";
 /// How long the topics wait for the other brokers of their cluster.
 const CLUSTER_WAIT: Duration = Duration::from_secs(30);
-const ANSWER_WAIT: Duration = Duration::from_secs(15);
 
 /// Create the topics of KAFKA_CREATE_TOPICS that do not exist.
 #[derive(Debug, Parser)]
@@ -32,7 +32,7 @@ pub(super) struct Args {
     #[arg(long)]
     check: bool,
     /// URL of the admin port
-    #[arg(long, value_name = "URL", default_value = "http://127.0.0.1:7071")]
+    #[arg(long, value_name = "URL", default_value = ADMIN_URL)]
     admin: String,
     /// Directory with the administrator's certificate, for a URL with https
     #[arg(long, value_name = "DIR")]
@@ -46,7 +46,7 @@ pub(super) async fn run(args: Args) -> Result<()> {
     if args.check {
         return Ok(());
     }
-    let client = admin_client(&args)?;
+    let client = admin_client(&args.admin, args.tls_dir.as_deref())?;
     let started = Instant::now();
     loop {
         let mut causes = Vec::new();
@@ -70,15 +70,6 @@ pub(super) async fn run(args: Args) -> Result<()> {
     }
 }
 
-fn admin_client(args: &Args) -> Result<Client> {
-    let mut login = LoginSettings::default();
-    if args.admin.starts_with("https:") {
-        login.tls_dir = args.tls_dir.as_ref().map(|dir| dir.display().to_string());
-    }
-    let credentials = Credentials::load(&login).map_err(|why| Failure::new(why.to_string()))?;
-    Ok(Client::new(addresses(&args.admin, None)?, ANSWER_WAIT).with_credentials(credentials))
-}
-
 /// Returns a sentence about the result.
 async fn create(
     client: &Client,
@@ -91,7 +82,7 @@ async fn create(
         return Ok(format!("topic {name} exists and stays as it is: partitions {partitions}"));
     }
     let edit = Edit::CreateTopic { topic: name.to_owned(), definition: definition.clone() };
-    let _: Edited = client.send("/v1/edits", &EditRequest { edits: vec![edit] }).await?;
+    client.send::<Edited>("/v1/edits", &EditRequest { edits: vec![edit] }).await?;
     Ok(format!("Created topic {name}."))
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use clap::{ArgGroup, Parser};
 use walrus_kafka_client::{At, Client, GroupOffset, reset::Position};
 
-use super::Connection;
+use super::common::Connection;
 use crate::{
     cluster::indexes,
     failure::{Failure, Result},

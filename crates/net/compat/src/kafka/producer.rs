@@ -3,10 +3,10 @@
 use clap::Parser;
 use walrus_kafka_client::{Codec, Producer, Writing};
 
-use super::{Connection, LineProperties, reject_properties};
+use super::common::{Connection, LineProperties, reject_properties};
 use crate::{
+    arguments::pair,
     failure::{Failure, Result},
-    pair,
     produce::{LineFormat, codec},
 };
 

@@ -3,12 +3,12 @@
 use clap::{ArgGroup, Parser};
 use walrus_kafka_client::{At, Client, Config, NewTopic, Partition, Topic};
 
-use super::{Connection, id_text, topic_pattern};
+use super::common::{Connection, id_text, topic_pattern};
 use crate::{
+    arguments::pair,
     cluster::{create_topic, indexes, matching_topics},
     failure::{Failure, Result},
     output::{joined, print},
-    pair,
 };
 
 /// List, create, describe, alter and delete topics. It waits up to 60 s for a broker.

@@ -7,12 +7,16 @@ use tokio::time::sleep;
 use walrus_config::import::redpanda::cluster_property;
 use walrus_kafka_client::{Client, ConfigChange, Configured, Limits, Overview};
 
-use super::{Target, list, section, sections, target::Found, topic};
+use super::{
+    report::{list, section, sections},
+    target::{Found, Target},
+    topic,
+};
 use crate::{
+    arguments::pair,
     cluster::{POLL, await_brokers},
     failure::{Failure, Result},
     output::{Table, note, print},
-    pair,
 };
 
 /// A check asks once, because its caller repeats it.
@@ -194,11 +198,12 @@ impl Health {
         table.row(&[&"Controller ID:", &self.controller.unwrap_or(-1)]);
         table.row(&[&"All nodes:", &list(&self.nodes)]);
         table.row(&[&"Nodes down:", &list(&self.down)]);
-        for (title, names) in
-            [("Leaderless", &self.leaderless), ("Under-replicated", &self.under_replicated)]
-        {
+        for (title, names) in [
+            ("Leaderless partitions", &self.leaderless),
+            ("Under-replicated partitions", &self.under_replicated),
+        ] {
             let shown = list(names.iter().take(PARTITIONS_SHOWN_MAX));
-            table.row(&[&format!("{title} partitions ({}):", names.len()), &shown]);
+            table.row(&[&format!("{title} ({}):", names.len()), &shown]);
         }
         table.row(&[&"Software:", &"Walrus"]);
         section("CLUSTER HEALTH OVERVIEW", &table.text())

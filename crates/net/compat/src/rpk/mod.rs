@@ -2,17 +2,16 @@
 
 mod cluster;
 mod records;
+mod report;
 mod target;
 mod topic;
-
-use std::fmt::Display;
 
 use clap::{Parser, Subcommand, error::ErrorKind};
 
 use self::target::Target;
 use crate::{
     failure::{Failure, Result},
-    output::{joined, print},
+    output::print,
 };
 
 const VERSION: &str = concat!("(Walrus ", env!("CARGO_PKG_VERSION"), ")");
@@ -67,7 +66,8 @@ enum Command {
 
 pub(crate) async fn run(words: &[String]) -> Result<()> {
     let (words, settings) = target::take_settings(words)?;
-    let args: Args = crate::parse(&words).map_err(|failure| with_advice(failure, &words))?;
+    let args: Args =
+        crate::arguments::parse(&words).map_err(|failure| with_advice(failure, &words))?;
     let target = Target::of(args.target, &settings)?;
     match args.command {
         Command::Cluster(command) => cluster::run(command, &target).await,
@@ -89,22 +89,4 @@ fn with_advice(failure: Failure, words: &[String]) -> Failure {
     // A later word may be a name that only looks like a command.
     let instead = found.min_by_key(|(at, _)| *at).map_or("walrusctl", |(_, name)| name);
     failure.next(format!("in the broker's container, see {instead} --help"))
-}
-
-/// A report with a title, as rpk prints it.
-fn section(title: &str, body: &str) -> String {
-    format!("{title}\n{}\n{body}", "=".repeat(title.len()))
-}
-
-/// Titles are printed only if there are several sections.
-fn sections(parts: &[(&str, String)]) -> String {
-    match parts {
-        [(_, body)] => body.clone(),
-        _ => joined(parts.iter().map(|(title, body)| section(title, body)), "\n"),
-    }
-}
-
-/// A list like `[0 1 2]`.
-fn list(items: impl IntoIterator<Item = impl Display>) -> String {
-    format!("[{}]", joined(items, " "))
 }

@@ -6,8 +6,8 @@ use clap::ArgAction;
 use serde::Serialize;
 use walrus_kafka_client::{Client, Codec, Isolation, Page, Producer, Record, Writing};
 
-use super::topic::config;
 use crate::{
+    arguments::pair_or_colon,
     consume::{Consumption, Start},
     failure::{Failure, Result},
     produce::{LineFormat, codec},
@@ -21,7 +21,7 @@ pub(super) struct Produce {
     #[arg(short, long)]
     key: Option<String>,
     /// Header of all records; may be repeated
-    #[arg(short = 'H', long, value_name = "NAME:VALUE", value_parser = config)]
+    #[arg(short = 'H', long, value_name = "NAME:VALUE", value_parser = pair_or_colon)]
     header: Vec<(String, String)>,
     /// Partition of all records
     #[arg(short, long, value_name = "N")]

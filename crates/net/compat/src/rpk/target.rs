@@ -11,10 +11,10 @@ use walrus_admin_client::{AdminPort, Credentials, Method};
 use walrus_kafka_client::{Client, Endpoint, Limits};
 
 use crate::{
+    arguments::pair,
     cluster::{POLL, addresses, await_brokers},
     failure::{Failure, Result},
     output::note,
-    pair,
 };
 
 const KAFKA_PORT: u16 = 9092;

@@ -3,12 +3,16 @@
 use clap::Subcommand;
 use walrus_kafka_client::{At, Client, ConfigChange, Error, NewTopic, Topic};
 
-use super::{Target, list, records, sections};
+use super::{
+    records,
+    report::{list, sections},
+    target::Target,
+};
 use crate::{
+    arguments::pair_or_colon,
     cluster::{create_topic, indexes, is_unknown_topic, matching_topics},
     failure::{Failure, Result},
     output::{Table, print},
-    pair,
 };
 
 #[derive(Debug, Subcommand)]
@@ -58,7 +62,7 @@ pub(super) struct Create {
     #[arg(short, long, value_name = "N")]
     replicas: Option<i16>,
     /// Config of the topics; may be repeated
-    #[arg(short = 'c', long, value_name = "NAME=VALUE", value_parser = config)]
+    #[arg(short = 'c', long, value_name = "NAME=VALUE", value_parser = pair_or_colon)]
     topic_config: Vec<(String, String)>,
     /// Succeed if a topic exists
     #[arg(long)]
@@ -88,7 +92,7 @@ pub(super) struct AlterConfig {
     #[arg(required = true)]
     topics: Vec<String>,
     /// Config to set; may be repeated
-    #[arg(short, long, value_name = "NAME=VALUE", value_parser = config)]
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = pair_or_colon)]
     #[arg(required_unless_present = "delete")]
     set: Vec<(String, String)>,
     /// Config to remove; may be repeated
@@ -97,14 +101,6 @@ pub(super) struct AlterConfig {
     /// Accepted: this tool asks no questions
     #[arg(long = "no-confirm")]
     _no_confirm: bool,
-}
-
-/// rpk also accepts a colon between name and value.
-pub(super) fn config(given: &str) -> Result<(String, String), String> {
-    match given.split_once([':', '=']) {
-        Some((name, value)) => pair(&format!("{name}={value}")),
-        None => pair(given),
-    }
 }
 
 pub(super) async fn run(command: Command, target: &Target) -> Result<()> {
