@@ -2,6 +2,9 @@
 # What the start scripts of both images share. It needs options.sh.
 
 SETTINGS=/tmp/walrusd.yaml
+# The translation writes keys and passwords here.
+# shellcheck disable=SC2034
+SECRETS=/tmp/walrus-secrets
 # kafka-storage leaves the values of --add-scram here, one on each line.
 # shellcheck disable=SC2034
 SCRAM_USERS=/tmp/walrus-scram-users
@@ -13,14 +16,15 @@ node_setting() {
 
 # Docker creates the source of a bind mount as root, so a wrong owner is a frequent mistake.
 check_owner() {
-    local directory=$1 user
+    local directory=$1 user owner
     while [ ! -e "$directory" ]; do
         directory=$(dirname "$directory")
     done
     if [ ! -w "$directory" ] || [ ! -x "$directory" ]; then
         user=$(id -u)
-        fail "user $user cannot write to $directory, which belongs to user $(stat -c %u "$directory")" \
-            "run chown -R $user on the mounted directory of the host, or give the service user: root"
+        owner=$(stat -c %u "$directory")
+        fail "user $user cannot write to $directory, which belongs to user $owner" \
+            "run chown -R $user on the mounted directory of the host, or give the service user: \"$owner\""
     fi
 }
 

@@ -151,6 +151,7 @@ def tools_log_in_and_manage_access(engine: Engine) -> None:
     for script, status, printed in [
         (f"kafka-broker-api-versions {server}", 1, "no broker responds"),
         (f"kafka-topics {admin} --list", 0, "orders"),
+        ("kafka-cluster cluster-id --bootstrap-controller localhost:9093", 0, "Cluster ID"),
         ("cub kafka-ready -b localhost:9092 -c admin 1 5", 0, ""),
         (produce, 1, "SASL_AUTHENTICATION_FAILED"),
         (f"kafka-configs {admin} --alter --user ann --add-config "
@@ -195,6 +196,20 @@ def starts_of_other_images_work(engine: Engine) -> None:
         assert done.stdout.startswith(f"localhost:9092 (id: {node} "), done
 
 
+def health_checks_of_a_controller_pass(engine: Engine) -> None:
+    variables = ["PROCESS_ROLES=controller", "NODE_ID=7", "LISTENERS=CONTROLLER://:9093",
+                 "CONTROLLER_LISTENER_NAMES=CONTROLLER", "CONTROLLER_QUORUM_VOTERS=7@localhost:9093"]
+    controller = start(engine, *(f"--env=KAFKA_{variable}" for variable in variables))
+    for script, status, printed in [
+        ("kafka-cluster.sh list-endpoints --bootstrap-controller localhost:9093", 0, "controller"),
+        ("kafka-metadata-quorum.sh --bootstrap-controller localhost:9093 describe --status", 0, '[{"id": 7}]'),
+        ("kafka-cluster.sh cluster-id --bootstrap-controller other:9093", 1, "not a controller"),
+        ("nc -z localhost 9093", 0, ""),
+    ]:
+        done = shell(engine, controller, script)
+        assert done.returncode == status and printed in done.stdout + done.stderr, done
+
+
 def earlier_data_stays_where_it_is(engine: Engine) -> None:
     arguments = ["--publish=9092:9092", "--volume=earlier:/var/lib/kafka/data"]
     broker = start(engine, *arguments)
@@ -227,4 +242,5 @@ def volumes_of_all_images_keep_the_records(engine: Engine) -> None:
         engine.remove_containers()
         engine.docker("volume", "rm", f"records-{number}")
     start(engine, "--user=54321:0", "--cap-drop=ALL")
+    start(engine, "--tmpfs=/etc/kafka")
     start(engine, "--user=1001", "--volume=/bitnami")
