@@ -3,6 +3,7 @@
 use std::{
     collections::BTreeMap,
     ffi::{OsStr, OsString},
+    path::PathBuf,
 };
 
 use walrus_settings_file::{properties::java_values, text as settings};
@@ -37,6 +38,10 @@ pub(super) struct Given {
     pub(super) data_dir: Option<String>,
     /// Whether variables of Walrus name the other nodes.
     pub(super) names_peers: bool,
+    /// The variables of Walrus that override how listeners are protected.
+    pub(super) own_security: Vec<String>,
+    /// The directory for keys and passwords.
+    pub(super) secrets_dir: Option<PathBuf>,
 }
 
 impl Given {
@@ -88,6 +93,11 @@ pub(super) fn from_variables(env: &BTreeMap<OsString, OsString>) -> Given {
         names_peers: text("WALRUS_PEERS").is_some() || text("WALRUS_JOIN").is_some(),
         ..Given::default()
     };
+    for name in ["WALRUS_TLS_DIR", "WALRUS_LOGIN", "WALRUS_LISTENERS"] {
+        if text(name).is_some() {
+            given.own_security.push(name.to_owned());
+        }
+    }
     for (variable, value) in env {
         let label = variable.to_string_lossy().into_owned();
         let Some(name) = kafka_name(&label) else { continue };
