@@ -28,6 +28,8 @@ pub enum RollReason {
     Balance,
     /// A changed config or cluster needs another write quorum or replica set.
     Reshape,
+    /// The node of a replica is silent, stops or cannot be reached, and may return.
+    Absence,
     /// The live replicas cannot commit; the others are fenced (M5).
     QuorumLost,
     /// A replica is damaged, and only sealed segments are healed.
@@ -44,6 +46,7 @@ impl RollReason {
             | Self::Drain
             | Self::Balance
             | Self::Reshape
+            | Self::Absence
             | Self::QuorumLost
             | Self::Damage => false,
         }
@@ -61,6 +64,7 @@ impl fmt::Display for RollReason {
             Self::Drain => "drain",
             Self::Balance => "balance",
             Self::Reshape => "reshape",
+            Self::Absence => "absence",
             Self::QuorumLost => "quorum lost",
             Self::Damage => "damage",
         })

@@ -21,8 +21,8 @@ use walrus_types::{Epoch, NodeId, TopicId, TopicPartition};
 
 use self::exchange::Copying;
 use super::{
-    Fullness, Join, Lead, LeaderPolicy, Leave, Node, Nodes, Occasion, OldData, Placed, Previous,
-    Refusal, Request, Why, is_preferred, place, place_led_by, placed,
+    FOLLOWED_WHOLE_MAX, Fullness, Join, Lead, LeaderPolicy, Leave, Node, Nodes, Occasion, OldData,
+    Placed, Previous, Refusal, Request, Why, is_preferred, place, place_led_by, placed,
 };
 
 /// An open segment and its leader.
@@ -78,6 +78,8 @@ impl<'a> LedSegment<'a> {
 pub enum Cause {
     /// A replica, the leader or the write quorum has to change. The placement contains the reasons.
     Reshape,
+    /// The same, and a replica is left out that may return.
+    Absence,
     /// The partition is under-replicated, and more nodes are available.
     Widen {
         /// The present number of replicas.
@@ -116,13 +118,17 @@ pub fn rebalance(nodes: &Nodes, segments: &[LedSegment<'_>], limit: usize) -> Ve
         moves: Vec::new(),
         limit,
         copying: Copying::Always,
+        awaited: BTreeSet::new(),
     };
     plan.count();
     plan.reshape();
     plan.return_to_preferred();
-    plan.level(Copying::Never);
+    plan.level_leaders(Copying::Never);
+    plan.level_replicas(Copying::Never);
     if plan.is_at_rest() {
-        plan.level(Copying::ForFewReplicas);
+        // Only the leader of a single replica cannot move without a copy.
+        plan.level_leaders(Copying::UpToReplicas(1));
+        plan.level_replicas(Copying::UpToReplicas(FOLLOWED_WHOLE_MAX));
     }
     plan.moves
 }
@@ -139,14 +145,20 @@ struct Plan<'a> {
     moves: Vec<Move>,
     limit: usize,
     copying: Copying,
+    /// The nodes to which partitions will return.
+    awaited: BTreeSet<NodeId>,
 }
 
 impl Plan<'_> {
-    fn level(&mut self, copying: Copying) {
+    fn level_leaders(&mut self, copying: Copying) {
         self.copying = copying;
         while self.moves.len() < self.limit && self.level_traffic() {}
         while self.moves.len() < self.limit && self.level_one_lease() {}
         while self.moves.len() < self.limit && self.level_one_topic() {}
+    }
+
+    fn level_replicas(&mut self, copying: Copying) {
+        self.copying = copying;
         while self.moves.len() < self.limit && self.level_one_replica() {}
     }
 
@@ -157,6 +169,8 @@ impl Plan<'_> {
             node.traffic = 0;
         }
         for segment in &self.segments {
+            let absent = segment.old.home.iter().filter(|home| !segment.replicas.contains(home));
+            self.awaited.extend(absent.map(|home| home.node));
             if !segment.rotates() {
                 let leader = segment.moving_to.unwrap_or(segment.leader);
                 if let Some(node) = self.nodes.get_mut(leader) {
@@ -194,7 +208,8 @@ impl Plan<'_> {
                 || placed.write_quorum != segment.write_quorum
                 || (placed.leader.node != segment.leader && !self.may_keep(&segment))
             {
-                self.make(at, placed, Cause::Reshape);
+                let is_for_absence = placed.why.iter().any(Why::leaves_out_an_absent_node);
+                self.make(at, placed, if is_for_absence { Cause::Absence } else { Cause::Reshape });
             }
         }
     }
@@ -393,7 +408,11 @@ impl Plan<'_> {
             if best.as_ref().is_some_and(|(known, _)| *known <= rank) {
                 continue;
             }
-            best = self.step_to(at, to).map(|step| (rank, step)).or(best);
+            if let Some(step) = self.step_to(at, to)
+                && (segment.target == 1 || !self.unbalances_replicas(&step, to))
+            {
+                best = Some((rank, step));
+            }
         }
         let (_, step) = best?;
         Some((self.spreads_topic(self.segments[step.at].partition.topic, from, to), step))

@@ -131,6 +131,15 @@ pub enum Lead {
     Preferred,
 }
 
+impl Why {
+    pub(super) const fn leaves_out_an_absent_node(&self) -> bool {
+        matches!(
+            self,
+            Self::Left { because: Leave::Away { .. } | Leave::BlocksQuorum | Leave::CutOff, .. }
+        )
+    }
+}
+
 impl fmt::Display for Why {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -202,6 +202,7 @@ fn moves(
 const fn reason(cause: Cause) -> Reason {
     match cause {
         Cause::Reshape => Reason::Config,
+        Cause::Absence => Reason::Narrow,
         Cause::Widen { .. } => Reason::Widen,
         Cause::Lease { .. } | Cause::Spread { .. } => Reason::Balance,
     }
@@ -210,7 +211,8 @@ const fn reason(cause: Cause) -> Reason {
 /// Converts the reason of a request; reasons that no request has become `Balance`.
 pub(crate) const fn roll_reason(reason: Reason) -> RollReason {
     match reason {
-        Reason::Config | Reason::Widen | Reason::Narrow => RollReason::Reshape,
+        Reason::Config | Reason::Widen => RollReason::Reshape,
+        Reason::Narrow => RollReason::Absence,
         Reason::Drain => RollReason::Drain,
         Reason::Operator => RollReason::Operator,
         Reason::Created
@@ -231,7 +233,7 @@ pub(crate) const fn roll_reason(reason: Reason) -> RollReason {
 #[cfg(test)]
 mod tests {
     use walrus_metadata::{Command, Coverage, Reply, Roll, SealedAt};
-    use walrus_types::{Offset, TimestampMs};
+    use walrus_types::TimestampMs;
 
     use super::*;
     use crate::{controller::fake, nodes};
@@ -251,10 +253,11 @@ mod tests {
 
     /// Rolls as a leader does on request.
     fn obey(metadata: &mut Metadata, orders: &Orders) {
+        let end = |order: &Order| metadata.partition(order.partition).unwrap().open().key.base;
         let roll = |order: &Order| Roll {
             partition: order.partition,
             expected: order.epoch,
-            sealed: SealedAt { end: Offset(0), bytes: 0, max_timestamp: TimestampMs::NONE },
+            sealed: SealedAt { end: end(order), bytes: 0, max_timestamp: TimestampMs::NONE },
             coverage: Coverage::Quorum,
             next: order.placement.clone(),
             reason: order.reason,
@@ -293,6 +296,25 @@ mod tests {
         balance.lost(&first[&NodeId(1)]);
         assert_eq!(look(&mut balance, &metadata, 6001), first);
         assert_eq!(look(&mut balance, &metadata, 17_000), first);
+    }
+
+    #[test]
+    fn a_partition_returns_to_a_node_that_it_has_left_while_that_node_was_stopping() {
+        let mut metadata = fake::cluster(3, 0);
+        fake::upgrade(&mut metadata);
+        fake::add_topic(&mut metadata, fake::partition(0).topic, &[1, 2], 1);
+        fake::seal(&mut metadata, &[1, 2], &[1, 2]);
+        // It sends its last heartbeats, and the metadata still has it as active.
+        let heard = nodes::NodeReports { silent: [(NodeId(2), 0)].into(), ..Default::default() };
+        let nodes = nodes::nodes(&metadata, &heard, fake::NOW);
+        let terms = |_: &Arc<Topic>| TopicTerms::default();
+        let planned = moves(&metadata, &nodes, &PartitionLoads::default(), &BTreeMap::new(), terms);
+        let orders = Balance::default().order(planned, &metadata, UptimeMs(0));
+        let order = &orders[&NodeId(1)].0[0];
+        assert_eq!(roll_reason(order.reason), RollReason::Absence);
+        obey(&mut metadata, &orders[&NodeId(1)]);
+        let home = metadata.home(metadata.partition(order.partition).unwrap());
+        assert_eq!(home, [fake::member(1), fake::member(2)]);
     }
 
     #[test]

@@ -353,6 +353,7 @@ fn metadata_reason(reason: RollReason, reshaped: impl FnOnce() -> Reason) -> Rea
         RollReason::Balance => Reason::Balance,
         RollReason::QuorumLost => Reason::QuorumLost,
         RollReason::Damage => Reason::Damage,
+        RollReason::Absence => Reason::Narrow,
         RollReason::Reshape => reshaped(),
     }
 }

@@ -1,8 +1,8 @@
 //! Exchanges a replica of an open segment for another node.
 //!
 //! That is free, unless sealed segments then have to follow (`old_data.rs`). The balance has data
-//! copied only when the free moves are used up and no partition is away from its home. So the
-//! uneven numbers during a restart copy nothing.
+//! copied only when the free moves are used up and no partition is away from its home. It also avoids
+//! free exchanges that a copy might have to make up for. So a restart copies nothing.
 
 use std::cmp::Reverse;
 
@@ -15,8 +15,8 @@ use crate::placement::{FOLLOWED_WHOLE_MAX, must_follow};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Copying {
     Never,
-    /// Those of partitions that cannot move otherwise, if a node lacks its share.
-    ForFewReplicas,
+    /// Those of partitions with at most this many replicas.
+    UpToReplicas(usize),
     /// Somebody has asked for the move, with preferred racks.
     Always,
 }
@@ -41,9 +41,9 @@ impl LedSegment<'_> {
 impl Plan<'_> {
     /// Whether the numbers of the nodes are those that will stay.
     pub(super) fn is_at_rest(&self) -> bool {
-        let stays =
-            |segment: &LedSegment<'_>| segment.moving_to.is_none() && segment.old.home.is_empty();
-        self.moves.is_empty() && self.segments.iter().all(stays)
+        self.moves.is_empty()
+            && self.awaited.is_empty()
+            && self.segments.iter().all(|segment| segment.moving_to.is_none())
     }
 
     /// The replicas with `to` in place of one that may leave: the one whose node has the most
@@ -70,7 +70,7 @@ impl Plan<'_> {
                 continue;
             }
             let needs_copy = segment.needs_copy(&replicas, &next);
-            if !needs_copy || self.may_copy(segment, left, to) {
+            if self.may_exchange(segment, needs_copy, to) {
                 let rank = (needs_copy, next_pairs, Reverse(self.nodes.at(left).held), place);
                 options.push((rank, Step { at, replicas: next, left: Some(left) }));
             }
@@ -78,17 +78,23 @@ impl Plan<'_> {
         options.into_iter().min_by_key(|(rank, _)| *rank).map(|(_, step)| step)
     }
 
-    fn may_copy(&self, segment: &LedSegment<'_>, left: NodeId, to: NodeId) -> bool {
+    fn may_exchange(&self, segment: &LedSegment<'_>, needs_copy: bool, to: NodeId) -> bool {
         match self.copying {
-            Copying::Never => false,
             Copying::Always => true,
-            // With a single replica, the leader cannot move in any other way.
-            Copying::ForFewReplicas if segment.target == 1 => true,
-            Copying::ForFewReplicas => {
-                segment.target <= FOLLOWED_WHOLE_MAX
-                    && self.nodes.at(left).held >= self.nodes.at(to).held + self.slack()
-            }
+            Copying::UpToReplicas(most) if needs_copy => segment.target <= most,
+            Copying::Never if needs_copy => false,
+            Copying::UpToReplicas(_) | Copying::Never => self.awaited.is_empty() || self.is_new(to),
         }
+    }
+
+    /// Whether a node clearly lacks its share, although stand-ins distort the numbers.
+    fn is_new(&self, node: NodeId) -> bool {
+        !self.awaited.contains(&node) && self.nodes.at(node).held < self.mean_of_replicas() / 2
+    }
+
+    /// Whether a step takes a replica from a node that has no more of them than `to`.
+    pub(super) fn unbalances_replicas(&self, step: &Step, to: NodeId) -> bool {
+        step.left.is_some_and(|left| self.nodes.at(left).held <= self.nodes.at(to).held)
     }
 
     /// The numbers of replicas of the nodes that may get some, the least first.
@@ -99,22 +105,21 @@ impl Plan<'_> {
         counts
     }
 
-    /// The smallest difference between the numbers of replicas that chance does not explain.
-    fn slack(&self) -> u32 {
+    fn mean_of_replicas(&self) -> u32 {
         let counts = self.replica_counts();
         let total: u32 = counts.iter().map(|(held, _)| held).sum();
-        let nodes = u32::try_from(counts.len()).expect("far fewer nodes than u32 counts");
-        2 + total / nodes.max(1) / 10
+        total / u32::try_from(counts.len().max(1)).expect("far fewer nodes than u32 counts")
     }
 
-    /// Moves one replica from a node with many segments to the one with the fewest.
+    /// Moves one replica from a node with many segments to the one with the fewest, if the
+    /// difference is larger than chance explains.
     pub(super) fn level_one_replica(&mut self) -> bool {
         let counts = self.replica_counts();
         let roomiest = counts.iter().min_by_key(|(_, id)| self.nodes.at(*id).fullness);
         let Some(&(least, to)) = roomiest else {
             return false;
         };
-        let slack = self.slack();
+        let slack = 2 + self.mean_of_replicas() / 10;
         for &(_, from) in counts.iter().rev().take_while(|(most, _)| *most >= least + slack) {
             if let Some(step) = self.cheapest_replica(from, to) {
                 let leader = self.segments[step.at].leader;

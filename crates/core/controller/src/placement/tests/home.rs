@@ -96,3 +96,15 @@ fn nothing_is_copied_while_leaders_can_move_for_free_or_a_partition_is_away_from
     let during_restart = [single(), single(), stored("1* 2", &["1 3"], "1 3", 9)];
     assert_eq!(rolls("1 2 3:fenced=20", &during_restart), [""; 0]);
 }
+
+#[test]
+fn while_nodes_stand_in_only_a_new_node_gets_replicas() {
+    let mut partitions: Vec<_> = (0..4).map(|_| stored("1* 2 4", &["1 2 3"], "1 2 3", 9)).collect();
+    partitions.extend((0..4).map(|_| stored("1 2* 5", &["1 2 5"], "", 9)));
+    let moves_to = |all: &str, node: char| {
+        let made = rolls(all, &partitions);
+        made.iter().any(|roll| roll[..1] >= *"4" && roll[2..].contains(node))
+    };
+    assert!(!moves_to("1 2 3:fenced=20 4 5", '4'));
+    assert!(moves_to("1 2 3:fenced=20 4 5 6", '6'));
+}
