@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | derived state is a function of the log | `derived/` | responses, state files and objects with `reference.rs` |
 //! | what a running node has is readable | `readable.rs` | the drives with what consumers get |
+//! | the lists of replicas are true | `replica_lists.rs` | Metadata with the segments, and with reads after a stop |
 //! | health is true | `health.rs` | the verdict with probes |
 //! | every response is one that a client can handle | `lost.rs` | a lost object with the response to a Fetch |
 //! | the bucket restores at any moment | `restore/` | a restored cluster with the log |
@@ -27,6 +28,7 @@ mod partition;
 mod probe;
 pub(crate) mod readable;
 mod reference;
+pub(crate) mod replica_lists;
 mod restore;
 mod stored;
 pub(crate) mod timeline;

@@ -82,6 +82,11 @@ pub(crate) enum Scene {
         seed: u64,
         newcomer: Newcomer,
     },
+    /// Nodes join and restart, while Metadata is compared with the segments.
+    ReplicaLists {
+        seed: u64,
+        steps: u32,
+    },
     /// A link joins the cluster of the scenario and a second one.
     Link {
         link: Plan,

@@ -42,7 +42,7 @@ use futures::FutureExt as _;
 
 use self::{losses::Sealed, site::Site, witness::Witness};
 use crate::{
-    checks::readable,
+    checks::{readable, replica_lists},
     operator::act::Act,
     outcome::Failure,
     run::Run,
@@ -91,6 +91,9 @@ impl Scene {
             }
             Self::GrowMetadata { seed, newcomer } => {
                 growth::catch_up(run, act, *seed, *newcomer).boxed_local()
+            }
+            Self::ReplicaLists { seed, steps } => {
+                replica_lists::play(run, act, *seed, *steps).boxed_local()
             }
             Self::Link { link } => link.play(run).boxed_local(),
         };

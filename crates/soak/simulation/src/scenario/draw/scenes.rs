@@ -22,7 +22,7 @@ const LIMITS: &[Limit] = &[
     Limit::Size { bytes: 1500 },
     Limit::Size { bytes: 3000 },
 ];
-/// Separates the numbers for the last two scenes from all others of a seed.
+/// Separates the numbers for the last four scenes from all others of a seed.
 const RETENTION_STREAM: u64 = 0x7265_7465_6e74_696f;
 
 const IN_ANY_CLUSTER: &[Draw] = &[
@@ -59,7 +59,7 @@ const WITH_A_SMALL_RING: &[Draw] = &[|dice| Scene::GrowMetadata {
 }];
 
 impl Scene {
-    /// The last three scenes have their own numbers, so they change no other event of a seed.
+    /// The last four scenes have their own numbers, so they change no other event of a seed.
     pub(super) fn draw_some(random: &mut Chance, scenario: &Scenario) -> Vec<Self> {
         let mut scenes = Self::draw_cuts_or_link(random, scenario);
         let random = &mut Chance::seeded(Chance::seeded(scenario.seed ^ RETENTION_STREAM).draw());
@@ -70,6 +70,8 @@ impl Scene {
             scenes.push(Self::DeposedLeader { script, second_cut_ms: random.between(1500, 2900) });
         } else if random.one_in(8) {
             scenes.push(overload(&mut Dice { random, scenario }));
+        } else if random.one_in(10) {
+            scenes.push(Self::ReplicaLists { seed: random.below(SEEDS), steps: 6 });
         }
         scenes
     }
