@@ -16,7 +16,7 @@ use crate::sources::root;
 /// The floors from the bottom up, as directories. A crate uses its own floor and those below it.
 /// The longest directory that contains a crate decides its floor.
 const FLOORS: &[&[&str]] = &[
-    &["crates/types", "crates/deps"],
+    &["crates/types", "crates/deps", "crates/disk"],
     &["crates/wire", "storage"],
     &["crates/host"],
     &["crates/core"],
@@ -49,7 +49,7 @@ const BANS: &[Ban] = &[
     },
     Ban {
         users: &["crates/core"],
-        used: &["crates/host", "storage"],
+        used: &["crates/disk", "crates/host", "storage"],
         why: "core decides without sockets, files and clocks",
     },
     Ban {

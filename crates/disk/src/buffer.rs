@@ -47,7 +47,8 @@ impl AlignedBuffer {
     /// As [`AlignedBuffer::zeroed`], in huge pages where the kernel has them: all of it takes memory
     /// from its first use. A megabyte is then one piece for the disk instead of 256, which made
     /// filling and writing it take 0.6 of the time on a virtual machine.
-    pub(crate) fn huge(bytes: usize) -> Self {
+    #[must_use]
+    pub fn huge(bytes: usize) -> Self {
         let bytes = bytes.next_multiple_of(ALIGN_BYTES);
         let whole = bytes.next_multiple_of(HUGE_BYTES);
         let Ok(memory) = MmapMut::map_anon(whole + HUGE_BYTES) else { return Self::zeroed(bytes) };
@@ -62,6 +63,7 @@ impl AlignedBuffer {
 impl Deref for AlignedBuffer {
     type Target = [u8];
 
+    #[inline]
     fn deref(&self) -> &[u8] {
         let memory: &[u8] = match &self.memory {
             Memory::Heap(memory) => memory,
@@ -72,12 +74,14 @@ impl Deref for AlignedBuffer {
 }
 
 impl AsRef<[u8]> for AlignedBuffer {
+    #[inline]
     fn as_ref(&self) -> &[u8] {
         self
     }
 }
 
 impl DerefMut for AlignedBuffer {
+    #[inline]
     fn deref_mut(&mut self) -> &mut [u8] {
         let memory: &mut [u8] = match &mut self.memory {
             Memory::Heap(memory) => memory,
