@@ -8,7 +8,7 @@ use std::{
     ops::{Deref, DerefMut},
 };
 
-use memmap2::{Advice, MmapMut};
+use memmap2::MmapMut;
 
 use super::ALIGN_BYTES;
 
@@ -53,7 +53,8 @@ impl AlignedBuffer {
         let whole = bytes.next_multiple_of(HUGE_BYTES);
         let Ok(memory) = MmapMut::map_anon(whole + HUGE_BYTES) else { return Self::zeroed(bytes) };
         let start = memory.as_ptr().align_offset(HUGE_BYTES);
-        if let Err(refused) = memory.advise_range(Advice::HugePage, start, whole) {
+        #[cfg(target_os = "linux")]
+        if let Err(refused) = memory.advise_range(memmap2::Advice::HugePage, start, whole) {
             tracing::trace!(%refused, "the kernel has no transparent huge pages");
         }
         Self { memory: Memory::Mapped(memory), start, bytes }

@@ -1,10 +1,6 @@
 //! The clocks of the machine.
 
-use std::time::{Duration, SystemTime};
-
-use rustix::time::{ClockId, clock_gettime};
-
-use crate::machine::simulated;
+use std::time::SystemTime;
 
 /// The wall clock, which can jump. A simulation replaces it below the standard library.
 #[inline]
@@ -13,9 +9,12 @@ pub fn wall() -> SystemTime {
 }
 
 /// The time since the machine was switched on, including the time in which it was suspended.
+#[cfg(target_os = "linux")]
 #[inline]
-pub fn since_boot() -> Duration {
-    match simulated() {
+pub fn since_boot() -> std::time::Duration {
+    use rustix::time::{ClockId, clock_gettime};
+
+    match crate::machine::simulated() {
         None => clock_gettime(ClockId::Boottime).try_into().unwrap_or_default(),
         Some(machine) => machine.since_boot(),
     }

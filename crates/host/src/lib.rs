@@ -9,7 +9,11 @@
 //!
 //! Three things stay real in a simulation: files of certificates and keys, the log file of
 //! the process, and the download of OAuth key sets.
+//!
+//! `walrusctl` and `walrus-tui` use this crate on other systems too. There it lacks the parts that
+//! need Linux or the storage engine, and the bucket. Only a node uses those.
 
+#[cfg(target_os = "linux")]
 pub mod bucket;
 pub mod clock;
 pub mod fs;

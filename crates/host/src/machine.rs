@@ -13,9 +13,8 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use object_store::ObjectStore;
 use tokio::io::ReadBuf;
-use walrus_storage::disk::Disk;
+use walrus_disk::Disk;
 
 /// Empty in every program but the simulation.
 static SIMULATED: OnceLock<&'static dyn Machine> = OnceLock::new();
@@ -89,7 +88,8 @@ pub trait Machine: Send + Sync {
     fn try_lock(&self, path: &Path, lock: Lock) -> Option<Box<dyn HeldLock>>;
 
     /// The object store with the bucket of this name.
-    fn bucket(&self, name: &str) -> Arc<dyn ObjectStore>;
+    #[cfg(target_os = "linux")]
+    fn bucket(&self, name: &str) -> Arc<dyn object_store::ObjectStore>;
 }
 
 /// A port that is open until this is dropped.

@@ -37,6 +37,7 @@ mod pins;
 pub(crate) mod playbook;
 pub(crate) mod playbook_run;
 mod playbook_runs;
+#[cfg(target_os = "linux")]
 mod playbook_sim;
 mod produce;
 mod produce_one;

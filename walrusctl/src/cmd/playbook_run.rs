@@ -18,10 +18,7 @@ use walrus_types::{TimestampMs, time::Utc};
 
 use crate::{
     cli::{Chosen, PlaybookRun},
-    cmd::{
-        playbook::{self, draw_seed},
-        playbook_sim,
-    },
+    cmd::playbook::{self, draw_seed},
     consent::{Prompt, Proposal},
     failure::{Exit, Failure},
     journal::Journal,
@@ -70,14 +67,22 @@ pub(crate) fn run(
     choose: impl Fn(Option<&str>) -> Result<Client, Failure>,
     console: &Console,
 ) -> Result<(), Failure> {
+    if !cfg!(target_os = "linux") {
+        let what = "running a playbook needs Linux";
+        let why =
+            "the runner finds its processes in /proc, and the simulator uses the storage engine";
+        let next = "run it on a Linux machine or in a container";
+        return Err(Failure::new(Exit::Refused, what, why).next(next));
+    }
     let mut playbook = read(&given.chosen, console)?;
     let seed = given.chosen.seed.or(playbook.seed).unwrap_or_else(draw_seed);
+    #[cfg(target_os = "linux")]
     if given.against.as_deref() == Some("sim") {
         if !may_begin(given, &playbook.name, None, console)? {
             return Ok(());
         }
         let again = |seed| again(given, seed) + " --seeds 1";
-        return playbook_sim::run(&playbook, given, seed, again, console);
+        return super::playbook_sim::run(&playbook, given, seed, again, console);
     }
     for (flag, is_given) in [
         ("--seeds", given.seeds.is_some()),

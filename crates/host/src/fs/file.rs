@@ -12,7 +12,7 @@ use std::{
 
 use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, flock};
-use walrus_storage::disk::{DiskFile, OpenMode};
+use walrus_disk::{DiskFile, OpenMode};
 
 use crate::machine::{Either, HeldLock, Lock, Machine, simulated};
 

@@ -6,14 +6,16 @@
 
 mod file;
 mod paths;
+#[cfg(target_os = "linux")]
 mod volume;
 
 pub use file::{File, Metadata, OpenOptions};
 pub use paths::{
     DirEntry, absolute, create_dir, create_dir_all, create_dir_with_mode, is_dir, is_same,
     metadata, read, read_dir, read_to_string, remove_dir_all, remove_file, rename, set_mode,
-    sync_dir, try_exists, write,
+    try_exists, write,
 };
-pub use volume::{disk, file_system, sync_file_system};
+#[cfg(target_os = "linux")]
+pub use volume::{disk, file_system, sync_dir, sync_file_system};
 
 pub use crate::machine::{FileSystem, Lock};

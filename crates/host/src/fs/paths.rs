@@ -9,7 +9,7 @@ use std::{
     vec,
 };
 
-use walrus_storage::disk::OpenMode;
+use walrus_disk::OpenMode;
 
 use super::file::{File, Metadata};
 use crate::machine::simulated;
@@ -102,14 +102,6 @@ pub fn read_dir(dir: impl AsRef<Path>) -> io::Result<vec::IntoIter<io::Result<Di
         }
     };
     Ok(entries.into_iter())
-}
-
-/// Makes creations, renames and removals in a directory durable.
-pub fn sync_dir(dir: &Path) -> io::Result<()> {
-    match simulated() {
-        None => walrus_storage::disk::sync_dir(dir),
-        Some(machine) => machine.disk().sync_dir(dir),
-    }
 }
 
 pub fn metadata(path: impl AsRef<Path>) -> io::Result<Metadata> {

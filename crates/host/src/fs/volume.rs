@@ -1,4 +1,4 @@
-//! Whole file systems.
+//! Whole file systems, and the flushes of their directories.
 
 use std::{io, path::Path, sync::Arc};
 
@@ -27,6 +27,14 @@ pub fn file_system(path: &Path) -> io::Result<FileSystem> {
         unused_bytes: bytes(stat.f_bfree),
         free_bytes: bytes(stat.f_bavail),
     })
+}
+
+/// Makes creations, renames and removals in a directory durable.
+pub fn sync_dir(dir: &Path) -> io::Result<()> {
+    match simulated() {
+        None => walrus_storage::disk::sync_dir(dir),
+        Some(machine) => machine.disk().sync_dir(dir),
+    }
 }
 
 /// Makes everything below `dir` durable, whichever process has written it.

@@ -80,14 +80,17 @@ impl TcpStream {
     }
 
     /// Ends the connection when the other machine has acknowledged nothing for `silence`. An idle
-    /// connection is probed at the interval `probe_every`.
+    /// connection is probed at the interval `probe_every`. Outside Linux, the system chooses the
+    /// length of the silence.
     pub fn give_up_after(&self, silence: Duration, probe_every: Duration) -> io::Result<()> {
         match &self.0 {
             Either::Real(stream) => {
                 let probes = TcpKeepalive::new().with_time(probe_every).with_interval(probe_every);
                 let socket = SockRef::from(stream);
                 socket.set_tcp_keepalive(&probes)?;
-                socket.set_tcp_user_timeout(Some(silence))
+                #[cfg(target_os = "linux")]
+                socket.set_tcp_user_timeout(Some(silence))?;
+                Ok(())
             }
             Either::Simulated(connection) => {
                 connection.give_up_after(silence);

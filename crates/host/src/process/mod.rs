@@ -11,7 +11,9 @@ mod surroundings;
 pub use facts::{ProcessFacts, open_files_limit, raise_open_files};
 pub use pressure::{CpuPeriods, CpuQuota, anonymous_bytes, cpu_quota, cpu_time};
 pub use signals::{Hangup, Signal, hangup};
+#[cfg(target_os = "linux")]
+pub use surroundings::set_niceness;
 pub use surroundings::{
     add_niceness, boot_id, control_groups, cores, exit, host_name, id, is_terminal,
-    physical_memory, set_niceness, stderr, stdout, var, var_os, vars_os,
+    physical_memory, stderr, stdout, var, var_os, vars_os,
 };

@@ -92,6 +92,7 @@ pub fn physical_memory() -> Option<u64> {
 ///
 /// # Errors
 /// The thread is nicer already, or the system call is not allowed.
+#[cfg(target_os = "linux")]
 pub fn set_niceness(niceness: i32) -> io::Result<()> {
     if simulated().is_none() {
         rustix::process::setpriority_process(Some(rustix::thread::gettid()), niceness)?;

@@ -9,7 +9,10 @@ use walrus_admin_client::Client;
 use walrus_playbook::spec::Local;
 
 use super::{Needs, Node, Place, Ports};
-use crate::{error::Error, programs};
+use crate::{
+    error::{Error, Kind},
+    programs,
+};
 
 /// A cluster of one node on loopback. Dropping it kills the node and deletes its directory.
 #[derive(Debug)]
@@ -32,8 +35,14 @@ impl TemporaryNode {
     /// Starts the node, and waits until it is ready.
     ///
     /// # Errors
-    /// `walrusd` is not found, or does not start.
+    /// This is not Linux, or `walrusd` is not found or does not start.
     pub async fn start() -> Result<Self, Error> {
+        if !cfg!(target_os = "linux") {
+            let what = "cannot start a temporary node";
+            let why = "walrusd runs only on Linux";
+            let next = "run this command on a Linux machine or in a container";
+            return Err(Error::new(Kind::Refused, what, why).next(next));
+        }
         let path = env::temp_dir().join(format!("walrus-node-{}", process::id()));
         let created = fs::DirBuilder::new().mode(0o700).create(&path);
         created
