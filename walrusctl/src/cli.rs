@@ -26,6 +26,7 @@ mod playbook_run;
 mod produce;
 mod quarantine;
 mod raft;
+mod reach;
 mod restart;
 mod schema;
 mod security;
@@ -58,7 +59,7 @@ pub use self::{
     gc::Gc,
     group::{DeleteOffsets, Group, Position},
     history::History,
-    kafka::Bootstrap,
+    kafka::{Bootstrap, KafkaFlags},
     link::{Assess, Link, LinkSettings, LinkTopics, SourceLogin},
     listing::{ListFlags, Listing},
     node::{Change, Node, Remove},
@@ -82,6 +83,7 @@ pub use self::{
 };
 pub(crate) use self::{
     habits::{command_tip, flag_tip},
+    reach::{Reach, name_works_on_kafka, noun_works_on_kafka, on_kafka_text},
     verbs::rows as verb_rows,
 };
 use crate::pace::duration;
@@ -109,8 +111,10 @@ pub struct Args {
         help_heading = GLOBAL
     )]
     pub context: Option<String>,
+    #[command(flatten)]
+    pub kafka: KafkaFlags,
     /// File with the contexts [default: walrus/config.toml in $XDG_CONFIG_HOME or ~/.config]
-    #[arg(long, global = true, value_name = "FILE", value_parser = contexts_file, help_heading = GLOBAL)]
+    #[arg(long, global = true, value_name = "FILE", value_parser = context::contexts_file, help_heading = GLOBAL)]
     pub config: Option<PathBuf>,
     /// Connect with TLS as the administrator, using this directory from walrusctl tls init [env:
     /// WALRUS_TLS_DIR]
@@ -161,20 +165,6 @@ impl CommandFactory for Args {
     fn command_for_update() -> clap::Command {
         Self::command()
     }
-}
-
-/// Kafka's tools set the configs of a topic with `--config`.
-fn contexts_file(text: &str) -> Result<PathBuf, &'static str> {
-    let path = PathBuf::from(text);
-    // `context create` creates the file, so what looks like a path need not exist.
-    let is_path =
-        text.contains('/') || path.extension().is_some_and(|extension| extension == "toml");
-    if text.contains('=') && !is_path && !path.is_file() {
-        return Err(
-            "--config names the file with the contexts; set a config with --set NAME=VALUE",
-        );
-    }
-    Ok(path)
 }
 
 /// Format of standard output.
@@ -244,7 +234,8 @@ Examples:
   walrusctl why billing --at 03:12
   walrusctl why client checkout-api
   walrusctl why orders/2
-  walrusctl why node 3")]
+  walrusctl why node 3
+  walrusctl --bootstrap kafka1:9092 why billing")]
     Why(Why),
     Timeline(Timeline),
     Follow(FollowRecords),
@@ -577,18 +568,6 @@ mod tests {
     use clap::CommandFactory as _;
 
     use super::*;
-
-    #[test]
-    fn config_takes_every_path_and_refuses_the_config_of_a_topic() {
-        for (given, is_taken) in [
-            ("absent", true),
-            ("env=prod/absent", true),
-            ("a=b.toml", true),
-            ("retention.ms=5", false),
-        ] {
-            assert_eq!(contexts_file(given).is_ok(), is_taken, "{given}");
-        }
-    }
 
     #[test]
     fn the_command_line_is_sound() {

@@ -109,7 +109,10 @@ impl<D: Kind> Kind for PlanDocument<'_, D> {
 
 impl<'a> Proposal<'a, NoDocument> {
     /// A proposal that asks whether to continue.
-    pub(crate) fn new(consent: &'a Consent, journal: Journal<'a>, preview: Preview) -> Self {
+    pub(crate) fn new(consent: &'a Consent, journal: Journal<'a>, mut preview: Preview) -> Self {
+        if !preview.changes.is_empty() {
+            preview.warnings.extend(journal.warning().map(str::to_owned));
+        }
         Self {
             consent,
             journal,

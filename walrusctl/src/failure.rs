@@ -6,6 +6,10 @@ use serde_json::json;
 use walrus_admin_api::{API_VERSION, ApiError, Code, LastResort, advice_lines, printable};
 use walrus_admin_client::ClientError;
 
+/// The next step if no admin port accepts a connection.
+pub(crate) const CHECK_ENDPOINT: &str =
+    "check that walrusd runs there, or use another node: --endpoint HOST:ADMINPORT";
+
 /// The exit statuses; `walrusctl help exit-statuses` explains them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
@@ -195,9 +199,7 @@ impl From<ClientError> for Failure {
         match error {
             ClientError::Refused { error, .. } => error.into(),
             ClientError::Unreachable { .. } => {
-                Self::new(Exit::Unreachable, "no node responds", error).next(
-                    "check that walrusd runs there, or use another node: --endpoint HOST:ADMINPORT",
-                )
+                Self::new(Exit::Unreachable, "no node responds", error).next(CHECK_ENDPOINT)
             }
             ClientError::NoAnswer { .. } => Self {
                 code: "no_answer".into(),

@@ -35,10 +35,22 @@ pub(crate) enum Journal<'a> {
 impl<'a> Journal<'a> {
     /// For a change that is made with Kafka's protocol.
     pub(crate) const fn of_client_port(client: &'a Client, bootstrap: &Bootstrap) -> Self {
-        if bootstrap.addresses.is_empty() {
+        if bootstrap.addresses.is_empty() || client.observer().is_some() {
             Self::Automatic(client)
         } else {
             Self::Missing("with --bootstrap the admin port may belong to another cluster")
+        }
+    }
+
+    /// The warning that the plan of a change needs, if the cluster has no journal.
+    pub(crate) const fn warning(self) -> Option<&'static str> {
+        match self {
+            Self::Automatic(client) | Self::Note(client) | Self::Several(client, _)
+                if client.observer().is_some() =>
+            {
+                Some("through Kafka's protocol there is no journal and no undo")
+            }
+            _ => None,
         }
     }
 
@@ -46,6 +58,7 @@ impl<'a> Journal<'a> {
     /// repeat the change. A reason that is lost gets a warning.
     pub(crate) async fn record(self, console: &Console, note: JournalNote) {
         let written = match self {
+            _ if self.warning().is_some() => Err("Kafka's protocol has none".to_owned()),
             Self::Operation => return,
             Self::Automatic(_) if note.reason.is_none() => return,
             Self::Automatic(client) | Self::Note(client) => send(client, ROUTE, &note).await,

@@ -1,4 +1,5 @@
 //! `walrusctl`: drives a Walrus cluster from a shell or a script, over the nodes' admin ports.
+//! Some commands also work on Kafka: `cli/reach.rs` lists them, and `target.rs` decides.
 //!
 //! Read next: `cli.rs` for the command line, `cmd/` for one file per noun, `consent.rs` for the
 //! way of every change, `listing/` for what all lists share, `failure.rs` for errors and exit
@@ -6,6 +7,7 @@
 
 pub mod actions;
 mod caller;
+mod cause;
 pub mod cli;
 pub mod cmd;
 mod consent;
@@ -22,6 +24,7 @@ pub mod out;
 pub mod pace;
 pub mod progress;
 pub mod tally;
+mod target;
 mod watch;
 
 use std::{
@@ -29,17 +32,18 @@ use std::{
     time::Duration,
 };
 
-use walrus_admin_api::{Endpoint, finding::FindingCode, health::ClusterHealth};
+use walrus_admin_api::Endpoint;
 use walrus_admin_client::{
-    Client, Credentials,
-    context::{Asked, Chosen},
+    Client, Credentials, LoginSettings,
+    context::{Asked, Chosen, Config},
 };
 
 use crate::{
-    cli::{Args, Command, Playbook},
-    cmd::{completions, context, history, playbook, playbook_run, shell, tls},
+    cli::{Args, Command, Link, Playbook},
+    cmd::{completions, context, history, observed, playbook, playbook_run, shell, tls},
     failure::{Exit, Failure},
     out::Console,
+    target::{Flags, Target},
 };
 
 /// Endpoints, separated by commas; used when no flag names any.
@@ -71,19 +75,11 @@ impl Environment {
         }
     }
 
-    /// A client of the chosen cluster, with its login.
-    fn client(
-        &self,
-        chosen: Chosen,
-        tls_dir: Option<&Path>,
-        answer_max: Duration,
-    ) -> Result<Client, Failure> {
+    /// The chosen cluster, with the login that flags and variables add.
+    fn with_login(&self, mut chosen: Chosen, tls_dir: Option<&Path>) -> Chosen {
         let tls_dir = tls_dir.map(|dir| dir.display().to_string()).or_else(|| self.tls_dir.clone());
-        let login = chosen.context.login.with_own(tls_dir, self.token.clone());
-        let credentials = Credentials::load(&login);
-        let credentials = credentials
-            .map_err(|why| Failure::new(Exit::Usage, "the login cannot be used", why))?;
-        Ok(Client::new(chosen.context.endpoints, answer_max).with_credentials(credentials))
+        chosen.context.login = chosen.context.login.with_own(tls_dir, self.token.clone());
+        chosen
     }
 
     /// Combines them with the flags, which come first.
@@ -94,11 +90,73 @@ impl Environment {
     }
 }
 
+/// A client of a cluster, with its login.
+fn client_of(target: Target, answer_max: Duration) -> Result<Client, Failure> {
+    let unusable = |why: String| Failure::new(Exit::Usage, "the login cannot be used", why);
+    let load =
+        |login: &LoginSettings| Credentials::load(login).map_err(|why| unusable(why.to_string()));
+    match target {
+        Target::Walrus(Chosen { context, .. }) if context.kafka.is_some() => {
+            Err(observed::only_walrus())
+        }
+        Target::Walrus(Chosen { context, .. }) => {
+            Ok(Client::new(context.endpoints, answer_max).with_credentials(load(&context.login)?))
+        }
+        Target::Kafka(kafka, registry) => {
+            let client = Client::observing(&kafka, answer_max).map_err(unusable)?;
+            Ok(client.with_credentials(load(&registry)?))
+        }
+    }
+}
+
+/// A client of the cluster that a command line selects. Nothing is connected yet.
+fn client_for(
+    args: &mut Args,
+    environment: &Environment,
+    console: &Console,
+) -> Result<Client, Failure> {
+    let config = context::config(args.config.as_deref())?.1;
+    let asked = environment.asked(&args.endpoints, args.context.as_deref());
+    let chosen = config.choose(asked).map_err(context::not_chosen)?;
+    let chosen = environment.with_login(chosen, args.tls_dir.as_deref());
+    if let Some(command) = &chosen.context.restart_command {
+        console.restart_command.get_or_init(|| command.clone());
+    }
+    let Args { endpoints, context, tls_dir, kafka, command, .. } = args;
+    let flags =
+        Flags { endpoints, context: context.as_deref(), tls_dir: tls_dir.as_deref(), kafka };
+    if let Command::Link { verb: Link::Assess(assess) } = command {
+        flags.complete(assess, &chosen)?;
+        // The command has its own connection to the source. Only `--compare` uses this client.
+        let walrus = match chosen.context.kafka {
+            None => chosen,
+            Some(_) if assess.compare => return Err(observed::nothing_to_compare_with()),
+            Some(_) => Config::default().choose(Asked::default()).map_err(context::not_chosen)?,
+        };
+        return client_of(Target::Walrus(walrus), args.answer_timeout);
+    }
+    let target = flags.target(chosen, command.reach())?;
+    if matches!(target, Target::Walrus(_)) {
+        return client_of(target, args.answer_timeout);
+    }
+    if !command.works_on_kafka() && !matches!(command, Command::Version { .. }) {
+        return Err(observed::only_walrus());
+    }
+    // `--watch` keeps its observer, which needs two rounds to measure a rate.
+    if let Some(client) = console.observing.client.get() {
+        return Ok(client.clone());
+    }
+    console.observing.flags.get_or_init(|| flags.words(args.config.as_deref()));
+    let client = client_of(target, args.answer_timeout)?;
+    observed::warn_of_properties(&client, console);
+    Ok(console.observing.client.get_or_init(|| client).clone())
+}
+
 /// Runs the command of the command line.
 ///
 /// # Errors
 /// The command failed; the exit status follows from the failure.
-pub fn run(args: Args, console: &Console) -> Result<(), Failure> {
+pub fn run(mut args: Args, console: &Console) -> Result<(), Failure> {
     match &args.command {
         Command::Man { dir } => return man::write(dir.as_deref(), console),
         Command::Completions { shell } => return completions::script(*shell, console),
@@ -129,23 +187,19 @@ pub fn run(args: Args, console: &Console) -> Result<(), Failure> {
         return tls::run(verb, dir.as_deref(), console);
     }
     if let Command::Context { verb } = &args.command {
-        return context::run(verb, args.config.as_deref(), args.tls_dir.as_deref(), asked, console);
+        return context::run(verb, &args, asked, console);
     }
     if let Command::Playbook { verb: Playbook::Run(run) } = &args.command {
         let choose = |named: Option<&str>| {
             let config = context::config(args.config.as_deref())?.1;
             let chosen = named.map_or_else(|| config.choose(asked), |name| config.named(name));
             let chosen = chosen.map_err(context::not_chosen)?;
-            environment.client(chosen, args.tls_dir.as_deref(), args.answer_timeout)
+            let chosen = environment.with_login(chosen, args.tls_dir.as_deref());
+            client_of(Target::Walrus(chosen), args.answer_timeout)
         };
         return playbook_run::run(run, choose, console);
     }
-    let config = context::config(args.config.as_deref())?.1;
-    let chosen = config.choose(asked).map_err(context::not_chosen)?;
-    if let Some(command) = &chosen.context.restart_command {
-        console.restart_command.get_or_init(|| command.clone());
-    }
-    let client = environment.client(chosen, args.tls_dir.as_deref(), args.answer_timeout)?;
+    let client = client_for(&mut args, &environment, console)?;
     if console.can_ask() {
         actions::allow_planning_again(&client, console);
     }
@@ -158,9 +212,11 @@ pub fn run(args: Args, console: &Console) -> Result<(), Failure> {
     let ended = runtime.block_on(async {
         // These handle SIGINT themselves: they write what they have read before they end.
         let ends_itself = matches!(args.command, Command::Produce(_) | Command::Consume(_));
+        // With `--bootstrap`, the admin port may belong to another cluster.
+        let asks_admin_port = client.observer().is_none() && args.kafka.addresses.is_empty();
         tokio::select! {
             ran = cmd::run(args.command, &client, console) => match ran {
-                Err(failure) => Err(with_cause(failure, &client).await),
+                Err(failure) if asks_admin_port => Err(cause::added(failure, &client).await),
                 done => done,
             },
             _ = tokio::signal::ctrl_c(), if !ends_itself => Err(Failure::interrupted(console.under_way())),
@@ -169,21 +225,4 @@ pub fn run(args: Args, console: &Console) -> Result<(), Failure> {
     // Does not wait for a DNS lookup that hangs.
     runtime.shutdown_background();
     ended
-}
-
-/// Without the quorum, commands fail with timeouts and missing leaders that do not name it.
-async fn with_cause(mut failure: Failure, client: &walrus_admin_client::Client) -> Failure {
-    if !matches!(failure.exit, Exit::Failed | Exit::Unreachable) {
-        return failure;
-    }
-    let health = client.get::<ClusterHealth>("/v1/cluster/health");
-    if let Ok(Ok(health)) = tokio::time::timeout(std::time::Duration::from_secs(3), health).await
-        && let Some(lost) =
-            health.findings.into_iter().find(|finding| finding.code == FindingCode::QuorumLost)
-    {
-        failure.message = format!("{}; {}", lost.message, failure.message);
-        failure.last_resorts = lost.last_resorts;
-        return failure.next(lost.next.unwrap_or_default());
-    }
-    failure
 }

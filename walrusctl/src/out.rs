@@ -1,18 +1,20 @@
 //! Output: results go to standard output, everything else to standard error.
 
 mod lists;
+mod observing;
 mod screen;
 
 use std::{
     fmt::Display,
     io::{self, IsTerminal as _, Write as _},
-    sync::{Mutex, OnceLock, PoisonError},
+    sync::{Arc, Mutex, OnceLock, PoisonError},
 };
 
 use serde::Serialize;
 use walrus_admin_api::{Document, Kind, preview::Preview, printable, printable_lines};
 use walrus_types::{TimestampMs, time::Utc};
 
+use self::observing::Observing;
 pub use self::screen::{Held, Screen};
 pub use crate::listing::{Flush, Origin, Table, table};
 use crate::{
@@ -34,6 +36,7 @@ pub struct Console {
     pub(crate) plan_again: OnceLock<PlanAgain>,
     /// The `restart-command` of the context.
     pub(crate) restart_command: OnceLock<String>,
+    pub(crate) observing: Arc<Observing>,
     listing: Option<Listing>,
     /// The width to which lists are fitted.
     width: Option<usize>,
@@ -42,7 +45,7 @@ pub struct Console {
 }
 
 impl Console {
-    pub const fn new(output: Output, quiet: bool) -> Self {
+    pub fn new(output: Output, quiet: bool) -> Self {
         Self {
             output,
             quiet,
@@ -53,6 +56,7 @@ impl Console {
             caller: None,
             plan_again: OnceLock::new(),
             restart_command: OnceLock::new(),
+            observing: Arc::default(),
         }
     }
 
@@ -89,7 +93,9 @@ impl Console {
         text: impl FnOnce(&T) -> String,
     ) -> Result<(), Failure> {
         let shown = match self.output {
-            Output::Table | Output::Wide => printable_lines(&text(answer)).into_owned(),
+            Output::Table | Output::Wide => {
+                printable_lines(&self.observing.with_flags(text(answer))).into_owned()
+            }
             Output::Json | Output::Yaml => self.document(&Document::of(answer)),
         };
         self.write(shown.as_bytes())
@@ -145,7 +151,8 @@ impl Console {
 
     /// Writes one line of an error that has several. [`Self::failed`] writes the last one.
     pub fn error(&self, what: impl Display) {
-        let line = format!("{}\n", printable_lines(&what.to_string()));
+        let text = self.observing.with_flags(what.to_string());
+        let line = format!("{}\n", printable_lines(&text));
         match &self.caller {
             Some(caller) => caller.write(&line),
             None => self.complain(&line),
@@ -169,6 +176,8 @@ impl Console {
 
     /// Writes the error of a command.
     pub fn failed(&self, failure: &Failure) {
+        let next = failure.next.clone().map(|next| self.observing.with_flags(next));
+        let failure = Failure { next, ..failure.clone() };
         match (failure.exit, self.output) {
             // A closed pipe is no error to report, and the health check has shown its findings
             // already.

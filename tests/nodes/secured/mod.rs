@@ -5,6 +5,7 @@ mod by_hand;
 mod certificates;
 mod joining;
 mod logins;
+mod observed;
 mod password_files;
 
 use std::{

@@ -7,7 +7,7 @@ use clap::{
 };
 
 use crate::{
-    cli::{Action, Args, InForm},
+    cli::{Action, Args, InForm, name_works_on_kafka},
     cmd::completions::{names::Kind as Names, values::Words},
 };
 
@@ -199,6 +199,11 @@ fn label_and_hint(help: &str) -> (String, String) {
 }
 
 impl Described {
+    /// Whether it works on a cluster that is asked only with Kafka's protocol.
+    pub fn works_on_kafka(&self) -> bool {
+        name_works_on_kafka(&self.name)
+    }
+
     /// The values in the words after the name, as far as they can be read. They need not be valid
     /// or complete, because they only fill a form.
     pub fn values(&self, words: &[String]) -> Values {

@@ -149,6 +149,7 @@ impl Job {
             }
         };
         if let (Command::Topic { verb }, Front::Console) = (&command, front)
+            && client.observer().is_none()
             && let Some((edits, consent)) = intent::topic_edits(verb)
         {
             return cmd::edit::run(client, console, edits, consent).await;

@@ -8,12 +8,16 @@ use clap::Subcommand;
 #[derive(Debug, Clone, PartialEq, Eq, Subcommand)]
 pub enum Context {
     /// Create a context with the given --endpoint and --tls-dir; the first one becomes the current one
+    ///
+    /// For a Kafka cluster, give --bootstrap instead, with --client-config and --token-command if it
+    /// needs a login.
     #[command(
         name = "create",
         after_help = "\
 Examples:
   walrusctl context create staging --endpoint node1:7071 --endpoint node2:7071
-  walrusctl context create prod --endpoint prod1:7071 --tls-dir certs --production"
+  walrusctl context create prod --endpoint prod1:7071 --tls-dir certs --production
+  walrusctl context create old --bootstrap kafka1:9093 --client-config client.properties"
     )]
     Add(NewContext),
     /// List the contexts; a star marks the current one
@@ -74,4 +78,41 @@ pub struct NewContext {
     /// File with a token of the admin API
     #[arg(long, value_name = "FILE", conflicts_with = "user")]
     pub token_file: Option<PathBuf>,
+    /// URL of the schema registry [default: the registry of a Walrus cluster]
+    #[arg(long, value_name = "URL")]
+    pub registry: Option<String>,
+    /// Properties of a serializer, with the TLS settings and the login for that registry
+    #[arg(long, value_name = "FILE", requires = "registry")]
+    pub registry_config: Option<PathBuf>,
+}
+
+/// Kafka's tools set the configs of a topic with `--config`.
+pub(super) fn contexts_file(text: &str) -> Result<PathBuf, &'static str> {
+    let path = PathBuf::from(text);
+    // `context create` creates the file, so what looks like a path need not exist.
+    let is_path =
+        text.contains('/') || path.extension().is_some_and(|extension| extension == "toml");
+    if text.contains('=') && !is_path && !path.is_file() {
+        return Err(
+            "--config names the file with the contexts; set a config with --set NAME=VALUE",
+        );
+    }
+    Ok(path)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn config_takes_every_path_and_refuses_the_config_of_a_topic() {
+        for (given, is_taken) in [
+            ("absent", true),
+            ("env=prod/absent", true),
+            ("a=b.toml", true),
+            ("retention.ms=5", false),
+        ] {
+            assert_eq!(contexts_file(given).is_ok(), is_taken, "{given}");
+        }
+    }
 }

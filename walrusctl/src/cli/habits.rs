@@ -5,22 +5,22 @@ use clap::{Arg, ArgAction, Command};
 use super::verbs;
 
 /// Flags that mean the same as one of ours: the command (empty for any), our flag, and the others.
-const SAME_FLAGS: [(&str, &str, &[&str]); 5] = [
+const SAME_FLAGS: [(&str, &str, &[&str]); 6] = [
     ("", "bootstrap", &["bootstrap-server", "broker-list", "brokers"]),
+    ("", "client-config", &["command-config"]),
     ("consume", "from", &["offset"]),
     ("consume", "count", &["max-messages", "num"]),
     ("consume", "isolation", &["isolation-level"]),
     ("produce", "compression", &["compression-codec"]),
 ];
 
-const ADMIN_PORT: &str = "this command needs the admin port of a node: --endpoint HOST:7071; \
-    --bootstrap-server works after the commands for topics, records and offsets";
-const LOGIN: &str = "a context has the login and the certificates: walrusctl context create --help";
+const ADDRESS: &str = "use --bootstrap HOST:9092 for Kafka, or --endpoint HOST:7071 for Walrus";
+const LOGIN: &str = "--client-config FILE reads the TLS settings and the login of such a file";
 
 /// The start of the command (empty for any), its unknown flags, and the tip. The first match counts.
 const FLAG_TIPS: &[(&str, &[&str], &str)] = &[
-    ("", &["bootstrap-server", "bootstrap", "broker-list", "brokers", "zookeeper"], ADMIN_PORT),
-    ("", &["command-config", "consumer.config", "producer.config"], LOGIN),
+    ("", &["zookeeper"], ADDRESS),
+    ("", &["consumer.config", "producer.config"], LOGIN),
     ("topic alter", &["partitions"], "use walrusctl topic add-partitions TOPIC --to N"),
     ("topic alter", &["replication-factor"], "use walrusctl topic replication-factor TOPIC --to N"),
     ("topic add-partitions", &["partitions", "num"], "give the new total: --to N"),

@@ -1,9 +1,34 @@
 //! The client port, and the names of topics and groups, on the command line.
 
+use std::path::PathBuf;
+
 pub(crate) use walrus_admin_api::topic::name as topic;
 use walrus_kafka_client::Endpoint;
 
-use super::action::InForm;
+use super::{GLOBAL, action::InForm};
+
+/// The global flags that choose a cluster by its client ports.
+#[derive(Debug, Clone, Default, clap::Args)]
+#[group(skip)]
+pub struct KafkaFlags {
+    // It has the id of [`Bootstrap`], so both get the value wherever it stands.
+    /// Ask these brokers with Kafka's protocol; walrusctl help kafka lists what works that way
+    #[arg(
+        long = "bootstrap",
+        global = true,
+        value_name = "HOST:PORT,...",
+        value_delimiter = ',',
+        value_parser = client_port,
+        help_heading = GLOBAL
+    )]
+    pub addresses: Vec<Endpoint>,
+    /// Properties of a Kafka client, with the TLS settings and the login for these brokers
+    #[arg(long, global = true, value_name = "FILE", help_heading = GLOBAL)]
+    pub client_config: Option<PathBuf>,
+    /// Shell command that prints a token, if these properties have sasl.mechanism=OAUTHBEARER
+    #[arg(long, global = true, value_name = "COMMAND", help_heading = GLOBAL)]
+    pub token_command: Option<String>,
+}
 
 /// The flag for clusters whose admin port cannot be reached.
 #[derive(Debug, Clone, Default, clap::Args)]

@@ -21,7 +21,8 @@ pub enum Link {
     #[command(after_help = "\
 Examples:
   walrusctl link assess kafka-1:9092
-  walrusctl link assess kafka-1:9093 --source-config client.properties --topics 'orders*'")]
+  walrusctl link assess kafka-1:9093 --source-config client.properties --topics 'orders*'
+  walrusctl --context old link assess")]
     Assess(Assess),
     /// Copy topics of another cluster into mirrors with the same offsets
     #[command(after_help = "\
@@ -287,8 +288,11 @@ Examples:
 /// `walrusctl link assess`.
 #[derive(Debug, Args)]
 pub struct Assess {
-    /// Brokers of the cluster
-    pub source: String,
+    /// Brokers of the cluster [default: those of --bootstrap, or of a Kafka context]
+    pub source: Option<String>,
+    /// That of `--token-command`, or of the context.
+    #[arg(skip)]
+    pub token_command: Option<String>,
     /// Topic names, separated by commas; * matches any text, and ! excludes a name
     #[arg(long, value_name = "PATTERN", default_value = "*")]
     pub topics: String,

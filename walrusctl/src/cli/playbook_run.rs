@@ -16,10 +16,10 @@ pub struct PlaybookRun {
     pub chosen: Chosen,
     /// Where to run: the context of a cluster, local for new nodes on this machine, sim for the
     /// simulator
-    #[arg(long, value_name = "CONTEXT|local|sim", conflicts_with = "bootstrap")]
+    #[arg(long, value_name = "CONTEXT|local|sim", conflicts_with = "addresses")]
     pub against: Option<String>,
     /// Run against any Kafka cluster with these bootstrap servers
-    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
+    #[arg(id = "addresses", long = "bootstrap", value_name = "HOST:PORT", value_delimiter = ',')]
     pub bootstrap: Vec<Endpoint>,
     /// Directory for the report [default: playbook-runs/NAME-DATE-TIME]
     #[arg(long, value_name = "DIR")]

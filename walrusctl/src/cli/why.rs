@@ -1,7 +1,11 @@
 //! The command line of `walrusctl why`.
 
+use std::time::Duration;
+
 use clap::builder::NonEmptyStringValueParser;
 use walrus_types::{TimestampMs, units::past_flag};
+
+use crate::pace::duration_or_zero;
 
 /// Arguments of `walrusctl why`.
 #[derive(Debug, clap::Args)]
@@ -20,4 +24,7 @@ pub struct Why {
     /// Explain only what happened around this time, from 15 minutes before to 5 minutes after
     #[arg(long, value_name = "TIME", value_parser = past_flag, conflicts_with = "since")]
     pub at: Option<TimestampMs>,
+    /// How long to watch a Kafka cluster, which has no history, before the answer; 0 answers at once
+    #[arg(long, value_name = "DURATION", default_value = "15s", value_parser = duration_or_zero)]
+    pub watch_for: Duration,
 }

@@ -49,6 +49,9 @@ pub(super) async fn run(verb: Cluster, client: &Client, console: &Console) -> Re
             let peer = peer.to_string();
             form(client, console, &what, Some(peer), &consent, follow).await
         }
+        Cluster::Status if client.observer().is_some() => {
+            super::brokers::status(client, console).await
+        }
         Cluster::Status => {
             let status: ClusterStatus = client.get("/v1/cluster").await?;
             console.show(&status, status_text)
@@ -299,6 +302,9 @@ async fn health(
         }
     };
     console.show(&health, health_text)?;
+    if client.observer().is_some() && !console.is_json() {
+        console.note("to see what a move to Walrus takes: walrusctl link assess");
+    }
     match health.verdict {
         Verdict::Ok => Ok(()),
         Verdict::Degraded | Verdict::Failed => {

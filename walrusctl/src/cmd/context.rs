@@ -8,13 +8,18 @@ use std::{
 use serde::Serialize;
 use serde_json::json;
 use walrus_admin_api::Kind;
-use walrus_admin_client::context::{self, Asked, Config, ConfigError, NoContext, default_path};
+use walrus_admin_client::{
+    Client,
+    context::{self, Asked, Config, ConfigError, Kafka, NoContext, default_path},
+};
+use walrus_schema_client::Registry;
 
-use super::context_file;
+use super::{context_file, observed};
 use crate::{
-    cli::{Context, NewContext},
+    cli::{Args, Context, KafkaFlags, NewContext, Reach},
     failure::{Exit, Failure},
     out::{Console, Flush, Table},
+    target::{Flags, Target, no_brokers},
 };
 
 /// Result of `context list`.
@@ -38,7 +43,16 @@ struct Shown {
     name: Option<String>,
     /// Whether commands use this context now.
     is_meant: bool,
+    /// Empty for a Kafka cluster.
     endpoints: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    bootstrap: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    client_config: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    token_command: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    registry: Option<String>,
     production: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     colour: Option<String>,
@@ -50,20 +64,30 @@ impl Kind for Shown {
 
 impl Shown {
     fn of(name: Option<&str>, is_meant: bool, context: &context::Context) -> Self {
+        let kafka = context.kafka.clone().unwrap_or_default();
         Self {
             name: name.map(str::to_owned),
             is_meant,
             endpoints: context.endpoints.iter().map(ToString::to_string).collect(),
+            bootstrap: kafka.bootstrap.iter().map(ToString::to_string).collect(),
+            client_config: kafka.client_config.map(|path| path.display().to_string()),
+            token_command: kafka.token_command,
+            registry: context.login.registry.clone(),
             production: context.production,
             colour: context.colour.map(|colour| colour.to_string()),
         }
     }
 
     fn row(&self) -> Vec<String> {
+        let addresses = if self.bootstrap.is_empty() {
+            self.endpoints.join(" ")
+        } else {
+            format!("{} (Kafka)", self.bootstrap.join(" "))
+        };
         vec![
             if self.is_meant { "*" } else { " " }.to_owned(),
             self.name.clone().unwrap_or_else(|| "-".to_owned()),
-            self.endpoints.join(" "),
+            addresses,
             if self.production { "yes" } else { "no" }.to_owned(),
             self.colour.clone().unwrap_or_else(|| "-".to_owned()),
         ]
@@ -76,11 +100,11 @@ impl Shown {
 /// The file is not valid or cannot be written, or it has no such context.
 pub(crate) fn run(
     verb: &Context,
-    file: Option<&Path>,
-    tls_dir: Option<&Path>,
+    args: &Args,
     asked: Asked<'_>,
     console: &Console,
 ) -> Result<(), Failure> {
+    let file = args.config.as_deref();
     let (path, config) = load(file, file.is_some() && !matches!(verb, Context::Add(_)))?;
     match verb {
         Context::Add(new) if config.contexts.contains_key(&new.name) => Err(Failure::new(
@@ -93,7 +117,7 @@ pub(crate) fn run(
             let path = path.ok_or_else(no_place)?;
             add(
                 &path,
-                &section(new, asked, tls_dir)?,
+                &section(new, args, console)?,
                 config.contexts.is_empty().then_some(&new.name),
             )?;
             console.note(format_args!("added context {} to {}", new.name, path.display()));
@@ -115,7 +139,7 @@ pub(crate) fn run(
             }
             Ok(())
         }
-        Context::Show { name } => show(&config, name.as_deref(), asked, console),
+        Context::Show { name } => show(&config, name.as_deref(), args, asked, console),
         Context::Delete { name } => {
             config.named(name).map_err(not_chosen)?;
             delete(&path.ok_or_else(no_place)?, &config, name, console)
@@ -137,6 +161,7 @@ pub(crate) fn run(
 fn show(
     config: &Config,
     name: Option<&str>,
+    args: &Args,
     asked: Asked<'_>,
     console: &Console,
 ) -> Result<(), Failure> {
@@ -148,10 +173,34 @@ fn show(
         }
         None => {
             let meant = meant.map_err(not_chosen)?;
-            Shown::of(meant.name.as_deref(), true, &meant.context)
+            let flags = Flags {
+                endpoints: asked.endpoints,
+                context: asked.context,
+                tls_dir: args.tls_dir.as_deref(),
+                kafka: &args.kafka,
+            };
+            match flags.target(meant.clone(), Reach::EitherPort)? {
+                Target::Kafka(kafka, login) if meant.context.kafka.as_ref() != Some(&kafka) => {
+                    let kafka = Some(kafka);
+                    Shown::of(None, true, &context::Context { kafka, login, ..Default::default() })
+                }
+                _ => Shown::of(meant.name.as_deref(), true, &meant.context),
+            }
         }
     };
-    console.show(&shown, |shown| rows(std::slice::from_ref(shown)).to_string())
+    console.show(&shown, |shown| {
+        let mut text = rows(std::slice::from_ref(shown)).to_string();
+        for (key, value) in [
+            ("client-config", &shown.client_config),
+            ("token-command", &shown.token_command),
+            ("registry", &shown.registry),
+        ] {
+            if let Some(value) = value {
+                text += &format!("{key}: {value}\n");
+            }
+        }
+        text
+    })
 }
 
 fn delete(path: &Path, config: &Config, name: &str, console: &Console) -> Result<(), Failure> {
@@ -171,16 +220,25 @@ fn delete(path: &Path, config: &Config, name: &str, console: &Console) -> Result
 }
 
 /// A new context as TOML, whose strings and lists are those of JSON.
-fn section(new: &NewContext, asked: Asked<'_>, tls_dir: Option<&Path>) -> Result<String, Failure> {
-    let endpoints: Vec<String> = asked.endpoints.iter().map(ToString::to_string).collect();
-    if endpoints.is_empty() {
-        return Err(Failure::new(
-            Exit::Usage,
-            "a context needs an endpoint",
-            "add --endpoint HOST:ADMINPORT",
-        ));
+fn section(new: &NewContext, args: &Args, console: &Console) -> Result<String, Failure> {
+    let mut text = format!("\n[contexts.{}]\n", json!(new.name));
+    let KafkaFlags { addresses, client_config, token_command } = &args.kafka;
+    if !addresses.is_empty() {
+        text += &kafka_lines(new, args, console)?;
+    } else if client_config.is_some() || token_command.is_some() {
+        return Err(no_brokers());
+    } else if args.endpoints.is_empty() {
+        let why = "add --endpoint HOST:ADMINPORT, or for Kafka --bootstrap HOST:PORT";
+        return Err(Failure::new(Exit::Usage, "a context needs an endpoint", why));
+    } else {
+        let endpoints: Vec<String> = args.endpoints.iter().map(ToString::to_string).collect();
+        text += &format!("endpoints = {}\n", json!(endpoints));
     }
-    let mut text = format!("\n[contexts.{}]\nendpoints = {}\n", json!(new.name), json!(endpoints));
+    if let Some(url) = &new.registry {
+        Registry::at(url, new.registry_config.as_deref())
+            .map_err(|why| Failure::new(Exit::Usage, "the registry cannot be used", why))?;
+        text += &format!("registry = {}\n", json!(url));
+    }
     if new.production {
         text += "production = true\n";
     }
@@ -188,7 +246,9 @@ fn section(new: &NewContext, asked: Asked<'_>, tls_dir: Option<&Path>) -> Result
         text += &format!("user = {}\n", json!(user));
     }
     for (key, path) in [
-        ("tls-dir", tls_dir),
+        ("tls-dir", args.tls_dir.as_deref()),
+        ("client-config", client_config.as_deref()),
+        ("registry-config", new.registry_config.as_deref()),
         ("ca", new.ca.as_deref()),
         ("password-file", new.password_file.as_deref()),
         ("token-file", new.token_file.as_deref()),
@@ -200,6 +260,27 @@ fn section(new: &NewContext, asked: Asked<'_>, tls_dir: Option<&Path>) -> Result
             .and_then(|_| std::path::absolute(path))
             .map_err(|why| Failure::new(Exit::Usage, path.display(), why))?;
         text += &format!("{key} = {}\n", json!(found.to_string_lossy()));
+    }
+    Ok(text)
+}
+
+/// The lines of a Kafka cluster. Its properties are read now, so that a mistake shows at once.
+fn kafka_lines(new: &NewContext, args: &Args, console: &Console) -> Result<String, Failure> {
+    let files = [&args.tls_dir, &new.ca, &new.password_file, &new.token_file];
+    if !args.endpoints.is_empty() || files.iter().any(|file| file.is_some()) {
+        let why = "a context with --bootstrap has no admin port, and no login for one";
+        return Err(Failure::new(Exit::Usage, "nothing was changed", why)
+            .next("give only --bootstrap, and TLS and login with --client-config FILE"));
+    }
+    let KafkaFlags { addresses, client_config, token_command } = args.kafka.clone();
+    let kafka = Kafka { bootstrap: addresses, client_config, token_command };
+    let client = Client::observing(&kafka, args.answer_timeout)
+        .map_err(|why| Failure::new(Exit::Usage, "the login cannot be used", why))?;
+    observed::warn_of_properties(&client, console);
+    let bootstrap: Vec<String> = kafka.bootstrap.iter().map(ToString::to_string).collect();
+    let mut text = format!("bootstrap = {}\n", json!(bootstrap));
+    if let Some(line) = &kafka.token_command {
+        text += &format!("token-command = {}\n", json!(line));
     }
     Ok(text)
 }

@@ -33,7 +33,8 @@ pub(super) async fn export(
     if args.schema {
         return console.write(format!("{:#}\n", write::schema()).as_bytes());
     }
-    let mut definition: Definition = if args.bootstrap.addresses.is_empty() {
+    let has_admin_port = args.bootstrap.addresses.is_empty() && client.observer().is_none();
+    let mut definition: Definition = if has_admin_port {
         client.get("/v1/definition").await?
     } else {
         let cluster = connect_to_look(client, &args.bootstrap).await?;

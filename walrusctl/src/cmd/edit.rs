@@ -219,6 +219,9 @@ async fn plan_for_advice(
     bootstrap: &Bootstrap,
     edits: Vec<Edit>,
 ) -> Result<EditPlan, String> {
+    if client.observer().is_some() {
+        return Err("only a Walrus cluster reports them".to_owned());
+    }
     // The admin port may belong to another cluster than these addresses.
     if !bootstrap.addresses.is_empty() {
         return Err("with --bootstrap the admin port is not asked".to_owned());

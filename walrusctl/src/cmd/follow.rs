@@ -101,6 +101,7 @@ pub(super) async fn run(
     console: &Console,
 ) -> Result<(), Failure> {
     let topic = &what.place.topic;
+    super::kafka::check_one_cluster(client, &what.bootstrap).await?;
     let status: TopicStatus = client.get(&format!("/v1/topics/{topic}")).await?;
     let kafka = connect_to_look(client, &what.bootstrap).await?;
     let ranges = ranges(&kafka, &what, &status).await?;

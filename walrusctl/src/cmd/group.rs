@@ -3,6 +3,7 @@
 mod change;
 pub(super) mod delete_offsets;
 mod letters;
+mod members;
 mod next_records;
 mod queue;
 mod resend;
@@ -11,11 +12,12 @@ use walrus_admin_api::finding::{ObjectKind, count};
 use walrus_admin_api::{
     escape,
     group::{GROUPS_PAGE_MAX, GroupList, GroupStatus, GroupSummary, PartitionLag, ReadState, Risk},
+    observed::{Fact, NO_GENERATION},
     printable,
 };
 use walrus_admin_client::Client;
 
-use super::why;
+use super::{observed, why};
 use crate::{
     failure::Failure,
     out::{Console, Flush, Table, age, bytes, table},
@@ -32,6 +34,7 @@ pub(super) use self::{
 /// # Errors
 /// No node responds.
 pub(super) async fn list(client: &Client, console: &Console) -> Result<(), Failure> {
+    observed::until_groups_are_measured(client, console).await?;
     let mut all = GroupList { items: Vec::new(), next: None, missing: Vec::new() };
     let mut after = String::new();
     loop {
@@ -45,11 +48,14 @@ pub(super) async fn list(client: &Client, console: &Console) -> Result<(), Failu
         let Some(next) = page.next else { break };
         after = format!("&after={}", escape(&next));
     }
-    console.list(&all, list_table)?;
+    let unfilled: &[&str] = if client.observer().is_some() { &["BYTES"] } else { &[] };
+    console.list(&all, |all| list_table(all).without(unfilled))?;
     for missing in &all.missing {
         console
             .note(format_args!("the groups of {} are not listed: {}", missing.node, missing.why));
     }
+    let facts = [Fact::Groups, Fact::Members, Fact::Commits, Fact::Offsets, Fact::Records];
+    observed::note_view(client, console, &facts).await;
     Ok(())
 }
 
@@ -69,16 +75,24 @@ fn list_table(list: &GroupList) -> Table {
         .items
         .iter()
         .map(|group| {
-            let at_least = |text: String| if group.unknown > 0 { text + "+" } else { text };
+            let at_least = |text: String| match group.gap(Fact::Commits) {
+                Some(_) => "?".to_owned(),
+                None if group.unknown > 0 && !text.starts_with(['>', '?']) => text + "+",
+                None => text,
+            };
+            let members = match group.gap(Fact::Members) {
+                Some(_) => "?".to_owned(),
+                None => group.members.to_string(),
+            };
             vec![
                 group.group.clone(),
                 group.state.clone(),
                 group.protocol_type.clone(),
-                group.members.to_string(),
+                members,
                 group.coordinator.to_string(),
                 at_least(group.lag_records.to_string()),
-                at_least(bytes(group.lag_bytes)),
-                at_least(age(group.lag_ms)),
+                group.lag_bytes.map(bytes).map(at_least).unwrap_or_default(),
+                at_least(group.behind(age)),
                 group.risk.as_ref().map_or_else(String::new, |risk| risk_text(risk, group)),
             ]
         })
@@ -105,12 +119,33 @@ fn risk_text(risk: &Risk, group: &GroupSummary) -> String {
 pub(super) async fn get(client: &Client, console: &Console, name: &str) -> Result<(), Failure> {
     let group: GroupStatus = client.get(&format!("/v1/groups/{}", escape(name))).await?;
     let trouble = why::trouble_lines(&ObjectKind::Group.named(name), client, console).await;
-    console.show(&group, |group| group_text(group) + &trouble)
+    console.show(&group, |group| group_text(group) + &trouble)?;
+    observed::note_view(client, console, &[Fact::Records, Fact::Transactions]).await;
+    Ok(())
+}
+
+/// The lag of a whole group in records, bytes and time, as far as these are known.
+fn lag_text(group: &GroupSummary) -> String {
+    if let Some(why) = group.gap(Fact::Commits) {
+        return format!("? ({})", printable(why));
+    }
+    let at_least = if group.unknown > 0 { "at least " } else { "" };
+    let size = group.lag_bytes.map(|lag| format!("{}, ", bytes(lag))).unwrap_or_default();
+    let records = count(group.lag_records, "record");
+    format!("{at_least}{records}, {size}{} behind", group.behind(age))
 }
 
 fn group_text(status: &GroupStatus) -> String {
     let GroupStatus { group, protocol, generation, .. } = status;
-    let at_least = if group.unknown > 0 { "at least " } else { "" };
+    let members = match group.gap(Fact::Members) {
+        Some(why) => format!("? members ({})", printable(why)),
+        None => count(group.members, "member"),
+    };
+    let generation = if *generation == NO_GENERATION && status.watched_ms.is_some() {
+        String::new()
+    } else {
+        format!(", generation {generation}")
+    };
     // The members of a share group do not choose an assignor, so its name tells the reader nothing.
     let kind = if status.is_share_group() {
         ", share group".to_owned()
@@ -120,16 +155,13 @@ fn group_text(status: &GroupStatus) -> String {
         format!(", {}", printable(protocol))
     };
     let mut text = format!(
-        "group        {}, {}, {}, generation {generation}{kind}\n\
+        "group        {}, {}, {members}{generation}{kind}\n\
          coordinator  {}\n\
-         lag          {at_least}{}, {}, {} behind\n",
+         lag          {}\n",
         printable(&group.group),
         group.state,
-        count(group.members, "member"),
         group.coordinator,
-        count(group.lag_records, "record"),
-        bytes(group.lag_bytes),
-        age(group.lag_ms),
+        lag_text(group),
     );
     if let Some(risk) = &group.risk {
         text += &format!("risk         {}\n", risk_text(risk, group));
@@ -190,7 +222,7 @@ fn partitions_text(status: &GroupStatus) -> String {
             number(lag.end.map(|offset| offset.to_string())),
             number(lag.lag_records.map(|records| records.to_string())),
             number(lag.lag_bytes.map(bytes)),
-            number(lag.lag_ms.map(age)),
+            number(lag.behind(age)),
             number(lag.reads_per_s.map(|rate| rate.to_string())),
             number(lag.appends_per_s.map(|rate| rate.to_string())),
             number(lag.deleted.as_ref().map(|deletion| age(deletion.in_ms))),
@@ -199,7 +231,15 @@ fn partitions_text(status: &GroupStatus) -> String {
             lag.member.clone().unwrap_or_default(),
         ]
     };
-    table(&head, &status.items.iter().map(row).collect::<Vec<_>>())
+    let mut unfilled = Vec::new();
+    if status.watched_ms.is_some() {
+        unfilled.push("BYTES");
+        // A rate needs two rounds of the observer.
+        if status.items.iter().all(|lag| lag.reads_per_s.is_none() && lag.appends_per_s.is_none()) {
+            unfilled.extend(["READS/S", "APPENDS/S"]);
+        }
+    }
+    Table::new(&head, status.items.iter().map(row).collect()).without(&unfilled).to_string()
 }
 
 fn state_text(lag: &PartitionLag) -> String {

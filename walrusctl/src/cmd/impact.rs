@@ -104,6 +104,7 @@ pub(super) async fn ask(
     // Either the node is unknown, or the cluster runs a version that lacks the route.
     let is_not_found = why.refusal().is_some_and(|refusal| refusal.code == Code::NotFound);
     if is_not_found
+        && client.observer().is_none()
         && let [node] = nodes
         && let Some(impact) = estimate_from_health(client, *node, accepts_unreplicated).await?
     {
@@ -161,9 +162,15 @@ impl<'a> Pauses<'a> {
 }
 
 async fn nodes_of_rack(client: &Client, rack: &str) -> Result<Vec<NodeId>, Failure> {
-    let status: ClusterStatus = client.get("/v1/cluster").await?;
-    let members = status.members().filter(|member| member.rack.as_deref() == Some(rack));
-    let nodes: Vec<NodeId> = members.map(|member| member.node).collect();
+    let nodes: Vec<NodeId> = if client.observer().is_some() {
+        let brokers = super::brokers::of(client).await?.items.into_iter();
+        let members = brokers.filter(|broker| broker.rack.as_deref() == Some(rack));
+        members.map(|broker| broker.node).collect()
+    } else {
+        let status: ClusterStatus = client.get("/v1/cluster").await?;
+        let members = status.members().filter(|member| member.rack.as_deref() == Some(rack));
+        members.map(|member| member.node).collect()
+    };
     if nodes.is_empty() {
         return Err(Failure::new(Exit::NotFound, "no such rack", rack).next("walrusctl node list"));
     }

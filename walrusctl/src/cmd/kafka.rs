@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use walrus_admin_api::cluster::ClusterStatus;
 use walrus_admin_client::Client;
 use walrus_kafka_client::{Error, Limits, ResponseError, Security};
 
@@ -9,6 +10,14 @@ use crate::{
     cli::Bootstrap,
     failure::{Exit, Failure},
 };
+
+/// The next steps after errors of a Walrus cluster. `observed.rs` has others for Kafka.
+pub(super) const ALLOW: &str =
+    "an administrator can allow it: walrusctl acl allow USER read,write topic:NAME";
+pub(super) const CHECK_LOGIN: &str = "check user and password-file of the context";
+pub(super) const CHECK_ADDRESS: &str = "check that walrusd runs there and advertises an address \
+    that can be reached from here, or use another address: --bootstrap HOST:PORT; a cluster with \
+    logins needs a user or a certificate, not only a token";
 
 /// Returns a Kafka client for the given addresses, or for those that the admin API names.
 ///
@@ -18,6 +27,9 @@ pub(super) async fn connect(
     client: &Client,
     bootstrap: &Bootstrap,
 ) -> Result<walrus_kafka_client::Client, Failure> {
+    if let Some(observer) = client.observer() {
+        return Ok(observer.kafka());
+    }
     let addresses = if bootstrap.addresses.is_empty() {
         client.kafka_addresses().await?
     } else {
@@ -45,6 +57,33 @@ pub(super) async fn connect_to_look(
     Ok(connect(client, bootstrap).await?.only_looking())
 }
 
+/// Whether `client` is known to respond for the cluster of the client ports. With `--bootstrap`, an
+/// admin port may belong to another one.
+pub(super) const fn is_one_cluster(client: &Client, bootstrap: &Bootstrap) -> bool {
+    client.observer().is_some() || bootstrap.addresses.is_empty()
+}
+
+/// For the commands that need the admin port and the client ports.
+///
+/// # Errors
+/// The two belong to different clusters, or one of them does not respond.
+pub(super) async fn check_one_cluster(
+    client: &Client,
+    bootstrap: &Bootstrap,
+) -> Result<(), Failure> {
+    if is_one_cluster(client, bootstrap) {
+        return Ok(());
+    }
+    let of_admin_port = client.get::<ClusterStatus>("/v1/cluster").await?.cluster;
+    let of_brokers = connect_to_look(client, bootstrap).await?.overview().await?.cluster_id;
+    if of_admin_port == of_brokers {
+        return Ok(());
+    }
+    let why = format!("the admin port is of {of_admin_port}, and --bootstrap of {of_brokers}");
+    Err(Failure::new(Exit::Usage, "the flags name two clusters", why)
+        .next("only a Walrus cluster has this command: name its admin port with --endpoint"))
+}
+
 /// TLS and login for the client port, as for the admin port.
 pub(super) fn security_of(client: &Client) -> Security {
     walrus_runner::login::for_kafka(client.credentials())
@@ -64,14 +103,9 @@ impl From<Error> for Failure {
                 E::TopicAuthorizationFailed
                 | E::GroupAuthorizationFailed
                 | E::ClusterAuthorizationFailed,
-            ) => (
-                Exit::Forbidden,
-                Some(
-                    "an administrator can allow it: walrusctl acl allow USER read,write topic:NAME",
-                ),
-            ),
+            ) => (Exit::Forbidden, Some(ALLOW)),
             Some(E::SaslAuthenticationFailed | E::IllegalSaslState) => {
-                (Exit::Forbidden, Some("check user and password-file of the context"))
+                (Exit::Forbidden, Some(CHECK_LOGIN))
             }
             Some(
                 E::TopicAlreadyExists
@@ -85,12 +119,7 @@ impl From<Error> for Failure {
                 (Exit::Failed, Some("check the cluster: walrusctl cluster health"))
             }
             Some(_) => (Exit::Failed, None),
-            None if error.is_unreachable() => {
-                let next = "check that walrusd runs there and advertises an address that can be \
-                            reached from here, or use another address: --bootstrap HOST:PORT; a \
-                            cluster with logins needs a user or a certificate, not only a token";
-                (Exit::Unreachable, Some(next))
-            }
+            None if error.is_unreachable() => (Exit::Unreachable, Some(CHECK_ADDRESS)),
             None => (Exit::Failed, None),
         };
         let code = error.name().map(|name| name.to_lowercase());

@@ -1,6 +1,7 @@
 //! The commands, one file per noun.
 
 mod addresses;
+mod brokers;
 mod bucket;
 mod bucket_list;
 mod bundle;
@@ -30,6 +31,7 @@ mod keys;
 mod link;
 mod logs;
 mod node;
+pub(crate) mod observed;
 mod one;
 mod operation;
 mod passwords;
@@ -79,6 +81,19 @@ use crate::{
 /// # Errors
 /// The command failed.
 pub async fn run(command: Command, client: &Client, console: &Console) -> Result<(), Failure> {
+    if client.observer().is_none() {
+        return Box::pin(dispatch(command, client, console)).await;
+    }
+    match command {
+        Command::Version { .. } => version::of_client(console),
+        _ if !command.works_on_kafka() => Err(observed::only_walrus()),
+        // The errors of a registry are not those of a broker.
+        Command::Schema { verb } => Box::pin(schema::run_on_kafka(verb, client, console)).await,
+        _ => Box::pin(dispatch(command, client, console)).await.map_err(observed::fitted),
+    }
+}
+
+async fn dispatch(command: Command, client: &Client, console: &Console) -> Result<(), Failure> {
     match command {
         Command::Topic { verb } => topic::run(verb, client, console).await,
         Command::Produce(what) => produce::run(what, client, console).await,

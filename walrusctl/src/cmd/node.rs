@@ -114,6 +114,9 @@ pub(super) async fn run(
     console: &Console,
 ) -> Result<(), Failure> {
     match verb {
+        cli::Node::List { .. } if client.observer().is_some() => {
+            super::brokers::list(client, console).await
+        }
         cli::Node::List { all } => list(client, console, all).await,
         cli::Node::Get { node } => super::why::show(&Object::node(node), client, console).await,
         cli::Node::Ready => ready(client, console).await,

@@ -129,7 +129,7 @@ pub(super) async fn encoders(
     let fetch = async |part: Part, which: Option<&Versioned>, message| {
         let Some(which) = which else { return Ok::<_, Failure>(None) };
         let unnamed = || {
-            Failure::new(Exit::Usage, "--schema", "with --bootstrap the registry is not known")
+            Failure::new(Exit::Usage, "--schema", "the registry of these brokers is not known")
                 .next("name it in the context: registry = \"URL\"")
         };
         let registry = super::schema::of_records(client, &what.bootstrap)?.ok_or_else(unnamed)?;

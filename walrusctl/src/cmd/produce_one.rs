@@ -105,7 +105,7 @@ async fn schema_of_topic(
             .next("to write the text as it is, add --raw")
     };
     let Some(registry) = super::schema::of_records(client, &what.bootstrap)? else {
-        return Err(unknown(&"with --bootstrap the registry is not known"));
+        return Err(unknown(&"the registry of these brokers is not known"));
     };
     match registry.locate(&subject, None).await {
         Ok(_) => Ok(Some(Versioned { subject, version: None })),

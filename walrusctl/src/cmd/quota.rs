@@ -32,13 +32,10 @@ pub(super) async fn run(
     console: &Console,
 ) -> Result<(), Failure> {
     match verb.unwrap_or(Quota::List) {
-        Quota::List => {
-            let definition: Definition = client.get("/v1/definition").await?;
-            console.list(&QuotaList { items: definition.quotas }, table)
-        }
+        Quota::List => console.list(&QuotaList { items: all(client).await? }, table),
         Quota::Get { of: QuotaOf { user, client_id, ip } } => {
             let entity = QuotaEntity { user, client_id, ip };
-            let mut items = client.get::<Definition>("/v1/definition").await?.quotas;
+            let mut items = all(client).await?;
             keep_one(&mut items, |quota| quota.entity == entity, "quota", entity.flags())?;
             console.show(&QuotaList { items }, |list| table(list).to_string())
         }
@@ -49,6 +46,15 @@ pub(super) async fn run(
             change(client, console, of, edit::to_unset(keys), &consent).await
         }
     }
+}
+
+async fn all(client: &Client) -> Result<Vec<definition::Quota>, Failure> {
+    let Some(observer) = client.observer() else {
+        return Ok(client.get::<Definition>("/v1/definition").await?.quotas);
+    };
+    let mut quotas = observer.kafka().only_looking().quotas().await?;
+    quotas.sort_by(|left, right| left.entity.cmp(&right.entity));
+    Ok(quotas)
 }
 
 async fn change(

@@ -18,6 +18,7 @@ use walrus_admin_api::{
     settings,
 };
 use walrus_admin_client::Client;
+use walrus_kafka_client::ResponseError;
 
 use super::edit;
 use super::one::keep_one;
@@ -265,7 +266,7 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
             Box::pin(acl(cli::Acl::List { user: Some(user) }, client, console)).await
         }
         cli::Acl::List { user } => {
-            let mut all: RuleList = client.get("/v1/rules").await?;
+            let mut all = all_rules(client).await?;
             if let Some(user) = user {
                 let principal = principal(&user).map_err(Failure::usage)?;
                 all.items.retain(|rule| rule.principal == principal);
@@ -273,6 +274,9 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
             console.list(&all, |all| listed(&all.items))?;
             warn_of_doubts(console, &all.items);
             match all.mode.as_str() {
+                "off" if client.observer().is_some() => {
+                    console.note("the cluster has no authorizer");
+                }
                 "off" => console.note(
                     "this node applies no rules: start it with --login, or with security.rules",
                 ),
@@ -303,6 +307,17 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
             };
             Err(if console.is_json() { denied } else { denied.already_shown() })
         }
+    }
+}
+
+async fn all_rules(client: &Client) -> Result<RuleList, Failure> {
+    let Some(observer) = client.observer() else { return Ok(client.get("/v1/rules").await?) };
+    match observer.kafka().only_looking().acls().await {
+        Ok(items) => Ok(RuleList { mode: "applied".to_owned(), items }),
+        Err(why) if why.code() == Some(ResponseError::SecurityDisabled) => {
+            Ok(RuleList { mode: "off".to_owned(), items: Vec::new() })
+        }
+        Err(why) => Err(why.into()),
     }
 }
 

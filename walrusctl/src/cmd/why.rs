@@ -2,32 +2,44 @@
 
 use std::time::Duration;
 
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep_until, timeout};
 use walrus_admin_api::{
     escape,
-    finding::{Finding, Object, Severity},
+    finding::{Finding, Object, ObjectKind, Severity},
     plan::TopicOrPartition,
     printable,
     why::Why,
 };
 use walrus_admin_client::Client;
+use walrus_types::NodeId;
 
-use super::{keys, timeline};
+use super::{keys, observed, timeline};
 use crate::{
     cli::{self, Bootstrap},
-    failure::Failure,
+    failure::{Exit, Failure},
     out::Console,
+    progress::Progress,
 };
 
 /// A sample of keys must not make the answer take more than a second.
 const SAMPLE_MAX: Duration = Duration::from_millis(600);
 const TROUBLE_WAIT_MAX: Duration = Duration::from_secs(2);
+/// During a watch the question is repeated, so that the observer keeps preferring its group.
+const ASK_AGAIN_SECONDS: u64 = 5;
 
 pub(super) async fn run(
     question: cli::Why,
     client: &Client,
     console: &Console,
 ) -> Result<(), Failure> {
+    if client.observer().is_some() && (question.since.is_some() || question.at.is_some()) {
+        let why = "Kafka keeps no history of its state";
+        return Err(Failure::new(Exit::Usage, "--since and --at need a Walrus cluster", why)
+            .next("leave them out; --watch-for DURATION watches from now on"));
+    }
+    let node = question.name.as_ref().or(question.first.as_ref());
+    let node = node.and_then(|name| name.parse::<NodeId>().ok());
+    let is_about_all = question.first.is_none();
     let mut path = match (question.first, question.name) {
         (None, _) => "/v1/why".to_owned(),
         (Some(name), None) => format!("/v1/why?name={}", escape(&name)),
@@ -39,7 +51,15 @@ pub(super) async fn run(
             path += &format!("{separator}{parameter}={time}");
         }
     }
+    if is_about_all {
+        observed::until_groups_are_measured(client, console).await?;
+    }
     let mut why: Why = client.get(&path).await?;
+    // The metadata says all that can be known about a broker.
+    let is_about_node = node.is_some_and(|node| is_about(&why.cause, node));
+    if client.observer().is_some() && !is_about_node {
+        why = watched(why, &path, question.watch_for, client, console).await?;
+    }
     if let Some(TopicOrPartition { topic, partition: Some(partition) }) = &why.skewed {
         let bootstrap = Bootstrap { addresses: Vec::new() };
         let sample = keys::sample(client, &bootstrap, topic, partition.0);
@@ -52,6 +72,37 @@ pub(super) async fn run(
         });
     }
     console.show(&why, text)
+}
+
+fn is_about(cause: &Finding, node: NodeId) -> bool {
+    let object = cause.object.as_ref().filter(|object| object.kind == ObjectKind::Node);
+    object.map_or(&cause.subject, |object| &object.name) == &node.to_string()
+}
+
+/// The answer after the observer has watched the cluster. Only offsets that move or stand still
+/// show what a group does. A critical cause ends the watch, because clients are affected now.
+async fn watched(
+    mut why: Why,
+    path: &str,
+    duration: Duration,
+    client: &Client,
+    console: &Console,
+) -> Result<Why, Failure> {
+    let start = Instant::now();
+    let seconds = duration.as_secs() + u64::from(duration.subsec_nanos() > 0);
+    let mut progress = None;
+    for second in 1..=seconds {
+        if why.cause.severity == Severity::Critical {
+            break;
+        }
+        let new_line = || Progress::new(console, "watching the cluster", seconds);
+        progress.get_or_insert_with(new_line).at(second - 1, "seconds (--watch-for)");
+        sleep_until(start + duration.min(Duration::from_secs(second))).await;
+        if second == seconds || second.is_multiple_of(ASK_AGAIN_SECONDS) {
+            why = client.get(path).await?;
+        }
+    }
+    Ok(why)
 }
 
 /// Shows an object by its explanation.

@@ -5,7 +5,7 @@ mod texts;
 use clap::{Arg, Command, CommandFactory as _};
 
 use crate::{
-    cli::{Args, verb_rows},
+    cli::{Args, on_kafka_text, verb_rows},
     listing::{Flush, table},
 };
 
@@ -40,7 +40,7 @@ pub const TOPICS: [Topic; 8] = [
     ("options", options),
     ("verbs", verbs),
     ("lists", || texts::LISTS.to_owned()),
-    ("kafka", || texts::KAFKA.to_owned()),
+    ("kafka", kafka),
     ("examples", || texts::EXAMPLES.to_owned()),
     ("environment", || texts::ENVIRONMENT.to_owned()),
     ("exit-statuses", || texts::EXIT_STATUSES.to_owned()),
@@ -89,14 +89,15 @@ fn overview(globals: &[String]) -> String {
         text += &format!("{:<13}{}\n", format!("{title}:"), names.join("  "));
     }
     // They do not fit one line.
-    let (last, first) = globals.split_last().expect("there are global options");
+    let (first, rest) = globals.split_at(globals.len() / 2);
     let first = first.join(" ");
+    let rest = rest.join(" ");
     let topics = TOPICS.map(|(name, _)| name).join("  ");
     text + &format!(
         "
-Verbs:       list  get  create  alter  delete
+Verbs:       list  get  create  alter  delete; changes: --dry-run --yes --reason
 Options:     {first}
-             {last} --version; for changes: --dry-run --yes --reason
+             {rest} --version
 More:        walrusctl COMMAND --help, or walrusctl help with one of
   {topics}"
     )
@@ -128,6 +129,10 @@ fn options() -> String {
 fn page(template: &'static str) -> Command {
     let page = Command::new("walrusctl").disable_help_flag(true).disable_help_subcommand(true);
     page.max_term_width(100).help_template(template)
+}
+
+fn kafka() -> String {
+    format!("{}\n\n{}\n{}", texts::KAFKA, texts::ON_KAFKA, on_kafka_text())
 }
 
 fn verbs() -> String {

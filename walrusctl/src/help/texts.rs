@@ -103,8 +103,8 @@ Kafka's tools, and the commands that do the same:
   kafka-metadata-quorum        raft status
   kafka-features               cluster features, cluster upgrade finish
 
-Commands connect to the admin port (--endpoint, 7071 by default). Those for
-topics, records and offsets also accept --bootstrap-server with a Kafka port.
+Commands connect to the admin port (--endpoint, 7071 by default), or with
+--bootstrap-server and --command-config to a Kafka port.
 
 consume accepts --from-beginning, --offset, --max-messages and
 --isolation-level, and produce accepts --compression-codec. For other common
@@ -112,3 +112,6 @@ flags of Kafka's tools, the error names the flag or the command to use.
 
 walrusctl compat TOOL runs one of Kafka's scripts or Redpanda's rpk, with its
 own flags and output, through a Kafka port. See walrusctl compat --help.";
+
+pub(super) const ON_KAFKA: &str = "\
+These commands work on a Kafka cluster, with --bootstrap or a context that has it:";

@@ -79,6 +79,21 @@ impl Table {
         self
     }
 
+    /// Removes the columns with these titles, which the cluster cannot fill.
+    #[must_use]
+    pub fn without(mut self, titles: &[&str]) -> Self {
+        for column in (0..self.head.len()).rev() {
+            if !titles.contains(&self.head[column].0) {
+                continue;
+            }
+            self.head.remove(column);
+            for row in self.rows.iter_mut().filter(|row| column < row.len()) {
+                row.remove(column);
+            }
+        }
+        self
+    }
+
     /// Adds whole lines below the table. No filter hides them, because they report problems.
     #[must_use]
     pub fn footer(mut self, lines: &str) -> Self {

@@ -2,7 +2,7 @@
 
 use std::{
     io,
-    sync::{Mutex, PoisonError},
+    sync::{Arc, Mutex, PoisonError},
 };
 
 use super::Console;
@@ -41,6 +41,7 @@ impl Console {
             listing: self.listing.clone(),
             // The user may have resized the window.
             width: Screen::of_stdout().map(|screen| screen.columns),
+            observing: Arc::clone(&self.observing),
             held: Some(Mutex::default()),
             ..Self::new(self.output, self.quiet)
         }

@@ -28,6 +28,7 @@ fn other_spellings_mean_the_same() {
         ("config alter a=b", "config set a=b"),
         ("topic list --bootstrap-server a:1", "topic list --bootstrap a:1"),
         ("consume t --from-beginning --max-messages 3", "consume t --count 3"),
+        ("why --bootstrap-server a:1 --command-config f", "why --bootstrap a:1 --client-config f"),
         ("consume t --offset 5", "consume t --from 5"),
     ] {
         let [other, ours] = [other, ours].map(|line| format!("{:?}", parse(line).unwrap()));
@@ -49,7 +50,7 @@ fn a_habit_that_does_not_work_gets_the_command_that_does() {
         ("--endpoint a:1 topic alter t --partitions 9", "topic add-partitions TOPIC --to N"),
         ("topic alter t --partitions=9", "topic add-partitions TOPIC --to N"),
         ("group reset g --to-earliest", "use --to earliest"),
-        ("group list --bootstrap-server a:1", "--endpoint HOST:7071"),
+        ("group list --zookeeper a:1", "--endpoint HOST:7071"),
         ("group create g", "first consumer"),
         ("history list", "walrusctl timeline"),
     ] {

@@ -26,6 +26,7 @@ mod life;
 mod link;
 mod link_outages;
 mod lists;
+mod observed;
 mod operations;
 mod plans;
 mod playbook;

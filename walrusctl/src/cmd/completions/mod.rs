@@ -3,6 +3,7 @@
 //! Clap completes commands and flags, `names.rs` completes names that come from the cluster. A
 //! failure completes nothing, because an error message would appear in the user's command line.
 
+mod brokers;
 pub(crate) mod names;
 pub(crate) mod similar;
 mod typed;
@@ -10,7 +11,7 @@ pub(crate) mod values;
 
 use std::{
     ffi::{OsStr, OsString},
-    path::Path,
+    path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
 };
@@ -25,9 +26,11 @@ use self::{names::Kind, typed::Typed, values::Words};
 use super::context;
 use crate::{
     Environment,
-    cli::{Args, Complete, Shells},
+    cli::{Args, Complete, KafkaFlags, Reach, Shells},
+    client_of,
     failure::Failure,
     out::Console,
+    target::Flags,
 };
 
 /// Writes the completion script of a shell.
@@ -158,10 +161,13 @@ impl Cluster {
         let endpoints: Vec<_> =
             flag(words, "--endpoint").filter_map(|endpoint| endpoint.parse().ok()).collect();
         let environment = Environment::read();
-        let chosen = config.choose(environment.asked(&endpoints, flag(words, "--context").last()));
-        let dir = flag(words, "--tls-dir").last().map(Path::new);
-        let client =
-            chosen.ok().and_then(|context| environment.client(context, dir, answer_max).ok());
+        let context = flag(words, "--context").last();
+        let tls_dir = flag(words, "--tls-dir").last().map(Path::new);
+        let flags = Flags { endpoints: &endpoints, context, tls_dir, kafka: &kafka_flags(words) };
+        let chosen = config.choose(environment.asked(&endpoints, context)).ok();
+        let chosen = chosen.map(|chosen| environment.with_login(chosen, tls_dir));
+        let target = chosen.and_then(|chosen| flags.target(chosen, Reach::ClientPort).ok());
+        let client = target.and_then(|target| client_of(target, answer_max).ok());
         Some(Self {
             runtime,
             client,
@@ -196,6 +202,18 @@ impl Cluster {
         let typed = typed.to_string_lossy();
         let fitting = self.contexts.iter().filter(|name| name.starts_with(&*typed));
         fitting.map(CompletionCandidate::new).collect()
+    }
+}
+
+/// `--token-command` is left out, because a Tab must not run what the user has not entered yet.
+fn kafka_flags(words: &[String]) -> KafkaFlags {
+    let lists = flag(words, "--bootstrap").chain(flag(words, "--bootstrap-server"));
+    let addresses = lists.flat_map(|list| list.split(','));
+    let files = flag(words, "--client-config").chain(flag(words, "--command-config"));
+    KafkaFlags {
+        addresses: addresses.filter_map(|address| address.parse().ok()).collect(),
+        client_config: files.last().map(PathBuf::from),
+        token_command: None,
     }
 }
 

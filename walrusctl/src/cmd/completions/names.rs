@@ -22,7 +22,7 @@ use walrus_admin_api::{
 use walrus_admin_client::Client;
 use walrus_config::{dynamic, topic};
 
-use super::values;
+use super::{brokers, values};
 
 /// How long a completion waits for the cluster.
 pub(in crate::cmd) const NAMES_MAX: Duration = Duration::from_millis(400);
@@ -147,7 +147,7 @@ impl Kind {
 }
 
 /// Names without a description, each followed by `end`.
-fn plain(names: impl IntoIterator<Item = impl Display>, end: &str) -> Names {
+pub(super) fn plain(names: impl IntoIterator<Item = impl Display>, end: &str) -> Names {
     names.into_iter().map(|name| (format!("{name}{end}"), String::new())).collect()
 }
 
@@ -200,9 +200,12 @@ async fn clients(client: &Client, until: Instant) -> Names {
 }
 
 /// Names with a short description.
-type Names = Vec<(String, String)>;
+pub(super) type Names = Vec<(String, String)>;
 
-async fn ask<T, E>(until: Instant, asked: impl Future<Output = Result<T, E>>) -> Option<T> {
+pub(super) async fn ask<T, E>(
+    until: Instant,
+    asked: impl Future<Output = Result<T, E>>,
+) -> Option<T> {
     timeout_at(until, asked).await.ok()?.ok()
 }
 
@@ -212,6 +215,9 @@ fn is_of_topic(typed: &str) -> bool {
 }
 
 async fn topics(client: &Client, typed: &str, until: Instant) -> Names {
+    if let Some(observer) = client.observer() {
+        return Box::pin(brokers::topics(&observer.kafka().only_looking(), until)).await;
+    }
     let mut names = Names::new();
     if !is_of_topic(typed) {
         return names;
@@ -238,6 +244,9 @@ async fn partitions(client: &Client, topic: &str, until: Instant) -> Names {
     if !is_of_topic(topic) {
         return Names::new();
     }
+    if let Some(observer) = client.observer() {
+        return Box::pin(brokers::partitions(&observer.kafka().only_looking(), topic, until)).await;
+    }
     let path = format!("/v1/partitions?limit={PAGE_MAX}&topic={topic}");
     let page = ask(until, client.get::<PartitionList>(&path)).await;
     let items = page.into_iter().flat_map(|page| page.items);
@@ -252,6 +261,10 @@ async fn partitions(client: &Client, topic: &str, until: Instant) -> Names {
 }
 
 async fn nodes(client: &Client, with_letter: bool, until: Instant) -> Names {
+    if let Some(observer) = client.observer() {
+        return Box::pin(brokers::nodes(&observer.kafka().only_looking(), with_letter, until))
+            .await;
+    }
     let list = ask(until, client.get::<NodeList>("/v1/nodes")).await;
     let nodes = list.into_iter().flat_map(|list| list.items);
     nodes
@@ -264,6 +277,9 @@ async fn nodes(client: &Client, with_letter: bool, until: Instant) -> Names {
 }
 
 async fn groups(client: &Client, typed: &str, until: Instant) -> Names {
+    if let Some(observer) = client.observer() {
+        return Box::pin(brokers::groups(&observer.kafka().only_looking(), until)).await;
+    }
     // A page starts after the given name, so the last letter is removed: a group whose name is
     // exactly the typed text belongs to the page.
     let mut before = typed.chars();

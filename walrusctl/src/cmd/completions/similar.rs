@@ -28,6 +28,10 @@ pub(crate) fn suggest(
     let Some(Cluster { runtime, client: Some(client), .. }) = Cluster::of(words, WAIT_MAX) else {
         return;
     };
+    // The admin port may belong to another cluster than the addresses of `--bootstrap`.
+    if matches.contains_id("addresses") && client.observer().is_none() {
+        return;
+    }
     let until = Instant::now() + WAIT_MAX;
     for (kind, name) in given {
         // Other names of the command line may be new ones, or may not be the cause.
@@ -55,10 +59,6 @@ fn given_names(root: &Command, matches: &ArgMatches) -> Vec<(Kind, String)> {
     let mut given = Vec::new();
     for arg in command.get_arguments() {
         let Ok(Some(values)) = matches.try_get_raw(arg.get_id().as_str()) else { continue };
-        // The admin port may belong to another cluster than these addresses.
-        if arg.get_long() == Some("bootstrap") {
-            return Vec::new();
-        }
         let Some(kind) = Kind::of(noun, arg) else { continue };
         given.extend(values.filter_map(|value| object(kind, value.to_str()?)));
     }

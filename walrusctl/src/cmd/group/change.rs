@@ -4,13 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use uuid::Uuid;
-use walrus_admin_api::{
-    Code, Kind, escape,
-    group::{GroupMember, GroupStatus},
-    plan::Danger,
-    preview::Preview,
-    printable,
-};
+use walrus_admin_api::{Kind, plan::Danger, preview::Preview, printable};
 use walrus_admin_client::Client;
 use walrus_kafka_client::{
     GroupOffset, ResponseError,
@@ -19,6 +13,7 @@ use walrus_kafka_client::{
 
 use super::{
     delete_offsets::{Forgotten, forgotten_text},
+    members::{self, check_members, has_members},
     next_records,
 };
 use crate::{
@@ -45,7 +40,7 @@ pub(in crate::cmd) async fn reset(
 ) -> Result<(), Failure> {
     check_members(client, group, bootstrap).await?;
     let kafka = kafka::connect(client, bootstrap).await?;
-    let committed = kafka.group_offsets(group).await?;
+    let committed = members::committed(client, &kafka, group).await?;
     let mut plan = Reset { group: group.to_owned(), done: false, items: Vec::new() };
     for (topic, partitions) in chosen(&kafka, &committed, places).await? {
         let partitions: Vec<i32> = partitions.into_iter().collect();
@@ -98,8 +93,8 @@ pub(in crate::cmd) async fn copy(
 ) -> Result<(), Failure> {
     check_members(client, to, bootstrap).await?;
     let kafka = kafka::connect(client, bootstrap).await?;
-    let wanted = kafka.group_offsets(from).await?;
-    let committed = kafka.group_offsets(to).await?;
+    let wanted = members::committed(client, &kafka, from).await?;
+    let committed = members::committed(client, &kafka, to).await?;
     if wanted.is_empty() {
         let why = format!("group {from} has no committed offsets");
         return Err(
@@ -347,47 +342,6 @@ pub(in crate::cmd) async fn delete(
     }
     plan.done = true;
     console.show(&plan, |plan| format!("group {} is deleted\n", printable(&plan.group)))
-}
-
-/// Returns whether the group exists. With `--bootstrap` the admin port may be unreachable; then
-/// only the group coordinator checks for members, when the change is sent.
-///
-/// # Errors
-/// The group has members.
-async fn check_members(
-    client: &Client,
-    group: &str,
-    bootstrap: &Bootstrap,
-) -> Result<bool, Failure> {
-    let asked = client.get::<GroupStatus>(&format!("/v1/groups/{}", escape(group))).await;
-    match asked {
-        Ok(status) if status.member_list.is_empty() => Ok(true),
-        Ok(status) => Err(has_members(group, &who(&status.member_list))),
-        Err(why) if why.refusal().is_some_and(|refusal| refusal.code == Code::NotFound) => {
-            Ok(false)
-        }
-        Err(why) if why.is_passing() && !bootstrap.addresses.is_empty() => Ok(true),
-        Err(why) => Err(why.into()),
-    }
-}
-
-/// Formats the first few members by client ID and host.
-fn who(members: &[GroupMember]) -> String {
-    const SHOWN: usize = 3;
-    let name = |member: &GroupMember| format!("{} at {}", member.client_id, member.client_host);
-    let mut names: Vec<String> = members.iter().take(SHOWN).map(name).collect();
-    if members.len() > SHOWN {
-        names.push(format!("{} more", members.len() - SHOWN));
-    }
-    let number = walrus_admin_api::finding::count(members.len(), "member");
-    format!("it has {number}: {}", names.join(", "))
-}
-
-fn has_members(group: &str, who: &str) -> Failure {
-    Failure::new(Exit::Refused, format_args!("group {group} is in use"), who).next(format!(
-        "stop its consumers, wait until walrusctl group get {group} shows no members (a killed \
-         consumer stays for its session.timeout.ms), then repeat the command"
-    ))
 }
 
 /// Maps the errors that mean that a consumer has joined since the plan was made.

@@ -58,7 +58,7 @@ pub(crate) async fn run(
 ) -> Result<(), Failure> {
     let DeleteOffsets { group, places, consent, bootstrap } = args;
     let kafka = kafka::connect(client, bootstrap).await?;
-    let mut offsets = kafka.group_offsets(group).await?;
+    let mut offsets = super::members::committed(client, &kafka, group).await?;
     if offsets.iter().any(|offset| offset.is_of_queue) {
         let why = format!("{group} is a share group, which has no committed offsets");
         return Err(Failure::new(Exit::Refused, "nothing was deleted", why).last_resort(

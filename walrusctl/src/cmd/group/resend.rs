@@ -95,6 +95,7 @@ pub(in crate::cmd) async fn resend(
     consent: &Consent,
 ) -> Result<(), Failure> {
     let Selection { since, again, unverified } = selection;
+    kafka::check_one_cluster(client, bootstrap).await?;
     let letter_topic = dead_letter_topic(client, group).await?;
     let kafka = kafka::connect(client, bootstrap).await?;
     let letters = Box::pin(letters::read(&kafka, &letter_topic, group, since)).await?;

@@ -22,8 +22,22 @@ pub(super) struct Source {
 
 /// Connects to the cluster at `addresses`. The file `properties` has the TLS and the login.
 pub(super) async fn connect(addresses: &str, properties: Option<&Path>) -> Result<Source, Failure> {
+    connect_with_token(addresses, properties, None).await
+}
+
+/// The same with a shell command that prints the token of the login.
+pub(super) async fn connect_with_token(
+    addresses: &str,
+    properties: Option<&Path>,
+    token_command: Option<&str>,
+) -> Result<Source, Failure> {
     let next = "check the address, and TLS and login in the file of --source-config";
-    let client = Kafka::of_source(addresses, properties, Limits::default())
+    let client = Kafka::of_source(addresses, None, Limits::default())
+        .and_then(|open| match properties {
+            Some(file) => open.with_properties_file(file, token_command),
+            None if token_command.is_some() => Err("a token command needs properties".to_owned()),
+            None => Ok(open),
+        })
         .map_err(|why| Failure::new(Exit::Usage, "cannot connect to the source", why).next(next))?;
     // A property without effect is a likely reason for a failure.
     let next = [&[next.to_owned()][..], client.warnings()].concat().join("; ");

@@ -17,7 +17,7 @@ use walrus_schema_client::{Error, Registry};
 use self::{delete::Deletion, register::IfKnown};
 use crate::{
     cli::{Bootstrap, Schema},
-    failure::{Exit, Failure},
+    failure::{CHECK_ENDPOINT, Exit, Failure},
     journal::Journal,
     out::Console,
 };
@@ -26,6 +26,7 @@ pub(super) async fn run(verb: Schema, client: &Client, console: &Console) -> Res
     let registry = &Registry::of(client)?;
     let journal = match registry {
         Registry::OfCluster(_) => Journal::Automatic(client),
+        Registry::Other { .. } if client.observer().is_some() => Journal::Automatic(client),
         Registry::Other { .. } => Journal::Missing("the context names a registry of its own"),
     };
     match verb {
@@ -49,6 +50,25 @@ pub(super) async fn run(verb: Schema, client: &Client, console: &Console) -> Res
     }
 }
 
+/// Kafka has no registry of its own, so the context has to name one.
+pub(super) async fn run_on_kafka(
+    verb: Schema,
+    client: &Client,
+    console: &Console,
+) -> Result<(), Failure> {
+    if client.credentials().settings().registry.is_none() {
+        let failure = Failure::new(Exit::Usage, "no schema registry", "the context names none");
+        return Err(failure.next(
+            "walrusctl context create NAME --bootstrap HOST:PORT --registry URL, or add \
+             registry = \"URL\" to the context",
+        ));
+    }
+    run(verb, client, console).await.map_err(|failure| match failure.next.as_deref() {
+        Some(CHECK_ENDPOINT) => failure.next("check the URL of the registry in the context"),
+        _ => failure,
+    })
+}
+
 /// The registry for the records that `produce` and `consume` handle. `None` if it is not known.
 pub(super) fn of_records(
     client: &Client,
@@ -58,7 +78,8 @@ pub(super) fn of_records(
     // With `--bootstrap` the records may be in another cluster than that of the admin port, where
     // the same id means another schema. So only a registry that the context names is used then.
     let is_named = matches!(registry, Registry::Other { .. });
-    if !bootstrap.addresses.is_empty() && !is_named {
+    let has_admin_port = bootstrap.addresses.is_empty() && client.observer().is_none();
+    if !has_admin_port && !is_named {
         return Ok(None);
     }
     Ok(Some(registry))

@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 
 use serde::de::DeserializeOwned;
 use walrus_admin_api::{
-    Kind, bucket::BucketStatus, edit::Edit, escape, finding::ObjectKind, plan::Danger,
-    preview::Preview, topic::TopicList,
+    Kind, bucket::BucketStatus, edit::Edit, escape, finding::ObjectKind, observed::Fact,
+    plan::Danger, preview::Preview, topic::TopicList,
 };
 use walrus_admin_client::Client;
 use walrus_diagnosis::why::nearest;
@@ -19,9 +19,9 @@ use walrus_kafka_client::{At, Client as Kafka, Config, ConfigChange, NewTopic, R
 use self::show::{Change, Described, Listed};
 use super::{
     bucket, edit,
-    kafka::{connect, connect_to_look},
+    kafka::{check_one_cluster, connect, connect_to_look, is_one_cluster},
     keys::{self, HotKeys},
-    segment, why,
+    observed, segment, why,
 };
 use crate::{
     cli::{Bootstrap, ConfigChanges, Consent, Position, Topic},
@@ -70,6 +70,9 @@ pub(super) async fn run(verb: Topic, client: &Client, console: &Console) -> Resu
             add_partitions((client, &bootstrap), console, &topic, to, &consent).await
         }
         Topic::Delete { topics, purge, consent, bootstrap } => {
+            if purge {
+                check_one_cluster(client, &bootstrap).await?;
+            }
             // Without a bucket the deletion leaves nothing to purge.
             let purge = purge && client.get::<BucketStatus>("/v1/bucket").await?.url.is_some();
             delete((client, &bootstrap), console, &topics, purge, &consent).await
@@ -106,26 +109,44 @@ async fn get(
     all_configs: bool,
 ) -> Result<(), Failure> {
     let kafka = connect_to_look(client, bootstrap).await?;
-    let mut described = describe(&kafka, topic).await?;
+    let configs = match kafka.topic_configs(topic).await {
+        // Kafka has a permission of its own for configs, and the rest is useful without them.
+        Err(why)
+            if client.observer().is_some()
+                && why.code() == Some(ResponseError::TopicAuthorizationFailed) =>
+        {
+            None
+        }
+        configs => Some(configs),
+    };
+    let found = kafka.topic(topic).await?;
+    if configs.is_none() {
+        console.note("not seen: its configs: that needs DescribeConfigs on the topic");
+    }
+    let mut described = describe(&kafka, &found, &configs.transpose()?.unwrap_or_default()).await?;
     described.status =
         figures(client, console, bootstrap, &format!("/v1/topics/{}", escape(topic))).await;
-    // With --bootstrap the admin port may belong to another cluster.
     let mut trouble = String::new();
-    if bootstrap.addresses.is_empty() {
+    if is_one_cluster(client, bootstrap) {
         trouble = why::trouble_lines(&ObjectKind::Topic.named(topic), client, console).await;
     }
-    console.show(&described, |topic| show::described(topic, all_configs) + &trouble)
+    console.show(&described, |topic| show::described(topic, all_configs) + &trouble)?;
+    observed::note_view(client, console, &[Fact::Sizes, Fact::Groups, Fact::Commits]).await;
+    Ok(())
 }
 
-async fn describe(kafka: &Kafka, name: &str) -> Result<Described, Failure> {
-    let topic = kafka.topic(name).await?;
-    let configs = kafka.topic_configs(name).await?;
+async fn describe(
+    kafka: &Kafka,
+    topic: &walrus_kafka_client::Topic,
+    configs: &[Config],
+) -> Result<Described, Failure> {
+    let name = &topic.name;
     // A partition without a leader has no offsets; everything else is still shown.
     let led = topic.partitions.iter().filter(|partition| partition.leader.is_some());
     let led: Vec<i32> = led.map(|partition| partition.index).collect();
     let begins = kafka.offsets(name, &led, At::Beginning).await?;
     let ends = kafka.offsets(name, &led, At::End).await?;
-    Ok(Described::of(&topic, &configs, &begins, &ends))
+    Ok(Described::of(topic, configs, &begins, &ends))
 }
 
 async fn create(
@@ -310,8 +331,9 @@ async fn delete(
     let mut changes = Vec::new();
     let mut ids = Vec::new();
     for topic in topics {
-        ids.push(kafka.topic(topic).await?.id.to_string());
-        let size = describe(kafka, topic).await?.size_text();
+        let found = kafka.topic(topic).await?;
+        ids.push(found.id.to_string());
+        let size = describe(kafka, &found, &[]).await?.size_text();
         preview.changes.push(format!("delete topic {topic}: {size}"));
         let mut change = Change::new(topic, what, consent.dry_run);
         change.detail = Some(size);
@@ -374,6 +396,7 @@ async fn list(
     let hidden = known.items.len().saturating_sub(topics.len());
     let has_login = client.credentials().has_tls() || client.credentials().login().is_some();
     let may_hide = has_login && (hidden > 0 || !is_counted);
+    let is_observed = client.observer().is_some();
     if may_hide {
         let more =
             if is_counted { format!("; the cluster has {hidden} more") } else { String::new() };
@@ -384,10 +407,14 @@ async fn list(
     let topics = topics.iter().filter(|topic| internal || !topic.is_internal);
     let items = topics.map(|topic| Listed::of(topic, known.get(&topic.name).cloned()));
     let list = show::TopicList { items: items.collect() };
-    if list.items.is_empty() && !may_hide {
+    if list.items.is_empty() && !may_hide && !is_observed {
         console.note("there are no topics yet; to create one: walrusctl topic create NAME");
     }
-    console.list(&list, show::list)
+    console.list(&list, show::list)?;
+    let facts =
+        [Fact::Topics, Fact::Configs, Fact::Offsets, Fact::Sizes, Fact::Groups, Fact::Commits];
+    observed::note_view(client, console, &facts).await;
+    Ok(())
 }
 
 /// What only the admin API knows. With `--bootstrap` the admin port may be that of another cluster.
@@ -397,7 +424,7 @@ async fn figures<T: Kind + DeserializeOwned>(
     bootstrap: &Bootstrap,
     path: &str,
 ) -> Option<T> {
-    if !bootstrap.addresses.is_empty() {
+    if !is_one_cluster(client, bootstrap) {
         return None;
     }
     client

@@ -79,6 +79,7 @@ pub(super) fn list(list: &TopicList) -> Table {
         head.extend(FIGURES);
     }
     let mut table = Table::new(&head, list.items.iter().map(row).collect());
+    table = table.without(&unfilled(list.items.iter().filter_map(|topic| topic.status.as_ref())));
     // The counts of troubles are the first columns to go if they are zero, and else the last.
     if list.items.iter().all(|topic| topic.leaderless == 0) {
         table = table.spare(&["LEADERLESS"]);
@@ -91,10 +92,11 @@ pub(super) fn list(list: &TopicList) -> Table {
     table.spare(&spare)
 }
 
-const FIGURES: [(&str, Flush); 8] = [
+const FIGURES: [(&str, Flush); 9] = [
     ("SIZE", Flush::Right),
     ("RECORDS", Flush::Right),
     ("IN/s", Flush::Right),
+    ("RECORDS/s", Flush::Right),
     ("OUT/s", Flush::Right),
     ("LAST WRITE", Flush::Left),
     ("RETENTION", Flush::Left),
@@ -102,15 +104,36 @@ const FIGURES: [(&str, Flush); 8] = [
     ("READERS", Flush::Left),
 ];
 
+/// The columns that are empty for these topics. Kafka reports neither clients nor rates in bytes,
+/// and a rate in records needs two rounds of the observer.
+fn unfilled<'a>(statuses: impl Iterator<Item = &'a TopicStatus>) -> Vec<&'static str> {
+    let observed: Vec<_> = statuses.filter_map(|status| status.unmeasured.as_ref()).collect();
+    let mut titles = Vec::new();
+    if !observed.is_empty() {
+        titles.extend(["IN/s", "OUT/s", "LAST WRITE", "WRITERS"]);
+    }
+    if observed.iter().all(|unmeasured| unmeasured.rate.is_some()) {
+        titles.push("RECORDS/s");
+    }
+    titles
+}
+
+/// A figure, or `?` if there is a reason for which it means nothing.
+fn unless(why_not: Option<&String>, figure: String) -> String {
+    if why_not.is_some() { "?".to_owned() } else { figure }
+}
+
 fn figures(status: &TopicStatus) -> [String; FIGURES.len()] {
+    let unmeasured = status.unmeasured.clone().unwrap_or_default();
     let rate = |bytes| status.at_least(usage::size(bytes));
     [
-        status.at_least(Size(status.bytes)),
+        unless(unmeasured.size.as_ref(), status.at_least(Size(status.bytes))),
         status.at_least(status.records),
         rate(status.now.bytes_in),
+        unless(unmeasured.rate.as_ref(), status.at_least(format!("{:.0}", status.now.records_in))),
         rate(status.now.bytes_out),
         status.last_write_ms.map_or_else(|| "-".to_owned(), |at| Utc::from(at).to_string()),
-        status.retention(),
+        unless(unmeasured.configs.as_ref(), status.retention()),
         status.written_by(),
         status.read_by(),
     ]
@@ -222,7 +245,8 @@ pub(super) fn described(topic: &Described, all_configs: bool) -> String {
             let [size, taken, sent] =
                 [Size(led.bytes), usage::size(led.now.bytes_in), usage::size(led.now.bytes_out)]
                     .map(|figure| figure.to_string());
-            row.extend([size, skew, taken, sent]);
+            let why_not = status.unmeasured.as_ref().and_then(|missing| missing.size.as_ref());
+            row.extend([unless(why_not, size), unless(why_not, skew), taken, sent]);
         }
         row
     };
@@ -230,10 +254,12 @@ pub(super) fn described(topic: &Described, all_configs: bool) -> String {
     if topic.status.is_some() {
         head.extend(["SIZE", "SKEW", "IN/s", "OUT/s"].map(|title| (title, Flush::Right)));
     }
-    let mut text = table(&head, &topic.partitions.iter().map(row).collect::<Vec<_>>());
+    let unfilled = unfilled(topic.status.iter());
+    let partitions = Table::new(&head, topic.partitions.iter().map(row).collect());
+    let mut text = partitions.without(&unfilled).to_string();
     if let Some(status) = &topic.status {
         text += "\n";
-        text += &table(&FIGURES, &[figures(status).into()]);
+        text += &Table::new(&FIGURES, vec![figures(status).into()]).without(&unfilled).to_string();
         for (label, line) in status.schema_lines() {
             text += &format!("{label:8} {}\n", walrus_admin_api::printable(&line));
         }

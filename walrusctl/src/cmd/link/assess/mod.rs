@@ -61,8 +61,13 @@ pub(super) async fn run(client: &Client, console: &Console, args: &Assess) -> Re
     let Some(rate) = units::bytes(&args.rate) else {
         return Err(usage("--rate takes bytes per second, like 50MiB".to_owned()));
     };
+    let Some(addresses) = &args.source else {
+        let failure = usage("no source is named".to_owned());
+        return Err(failure.next("name its brokers: walrusctl link assess HOST:PORT"));
+    };
+    let properties = args.login.source_config.as_deref();
     let Source { client: source, cluster_id, mut topics } =
-        source::connect(&args.source, args.login.source_config.as_deref()).await?;
+        source::connect_with_token(addresses, properties, args.token_command.as_deref()).await?;
     topics.retain(|topic| !topic.is_internal && patterns.matches(&topic.name));
 
     let mut report = Assessment::new(cluster_id, rate);
@@ -88,7 +93,7 @@ pub(super) async fn run(client: &Client, console: &Console, args: &Assess) -> Re
     report.finish(log_directories.unwrap_or(1));
 
     if args.compare {
-        report.comparison = Some(compare_with(client, args).await?);
+        report.comparison = Some(compare_with(client, addresses, args).await?);
     }
 
     console.show(&report, Assessment::text)?;
@@ -96,9 +101,13 @@ pub(super) async fn run(client: &Client, console: &Console, args: &Assess) -> Re
 }
 
 /// A node compares, so it needs the file with the login too.
-async fn compare_with(client: &Client, args: &Assess) -> Result<SiteComparison, Failure> {
+async fn compare_with(
+    client: &Client,
+    source: &str,
+    args: &Assess,
+) -> Result<SiteComparison, Failure> {
     let mut settings = BTreeMap::from([
-        ("source".to_owned(), args.source.clone()),
+        ("source".to_owned(), source.to_owned()),
         ("topics".to_owned(), args.topics.clone()),
     ]);
     if let Some(path) = args.login.source_config.clone() {
