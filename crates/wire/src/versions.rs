@@ -226,6 +226,7 @@ impl Api {
 
     /// The supported versions.
     #[must_use]
+    #[expect(clippy::too_many_lines, reason = "a table, with a row for each API")]
     pub const fn served(self) -> Served {
         match self {
             // With version 12 a batch can start a transaction (KIP-890). Version 13 names topics by

@@ -57,6 +57,7 @@ const fn cluster(operation: Operation) -> Needs {
 }
 
 /// What `api` needs.
+#[expect(clippy::too_many_lines, reason = "a table, with a row for each API")]
 pub(crate) const fn needs(api: Api) -> Needs {
     match api {
         Api::Produce => Needs { transactional_id: Some(O::Write), ..topic(O::Write) },

@@ -131,7 +131,7 @@ fn a_reassignment_shows_both_sets_and_a_new_node_is_in_sync_when_it_has_everythi
     pin(&mut metadata, "423");
     assert_eq!(shown(&metadata, 3, "123"), "4231/231/");
     roll(&mut metadata, "423", 2);
-    assert_eq!(shown(&metadata, 3, "123 423"), "4231/231/");
+    assert_eq!(shown(&metadata, 3, "123 423"), "4231/23/", "node 1 lacks the open segment");
     assert_eq!(shown(&metadata, 3, "423"), "423/423/");
 }
 
