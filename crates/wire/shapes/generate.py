@@ -27,7 +27,7 @@ FOLDER = "kafka/protocol/schemas/resources/"
 GUARD = pathlib.Path(__file__).resolve().parent.parent / "src" / "guard"
 # The responses that walrus-kafka decodes, by key.
 RESPONSES = {0, 1, 2, 3, 8, 9, 10, 15, 16, 17, 18, 19, 20, 21, 22, 27, 29, 30, 31, 32, 35, 36, 37, 42,
-             43, 44, 45, 47, 48, 49, 50, 51, 55, 61, 76, 78, 79, 88, 90, 91}
+             43, 44, 45, 47, 48, 49, 50, 51, 55, 61, 65, 66, 69, 76, 77, 78, 79, 88, 89, 90, 91}
 FIXED = {"bool": 1, "int8": 1, "int16": 2, "uint16": 2, "int32": 4, "uint32": 4,
          "int64": 8, "float64": 8, "uuid": 16}
 FOREVER = 32767
@@ -117,12 +117,38 @@ TOPOLOGY = struct(Epoch="int32", Subtopologies=[struct(
     SubtopologyId="string", SourceTopics=["string"], SourceTopicRegex=["string"], StateChangelogTopics=INTERNAL,
     RepartitionSinkTopics=["string"], RepartitionSourceTopics=INTERNAL,
     CopartitionGroups=[struct(SourceTopics=["int16"], SourceTopicRegex=["int16"], RepartitionSourceTopics=["int16"])])])
+CLIENT = dict(ClientId="string", ClientHost="string")
+ASSIGNED = struct(TopicPartitions=[struct(TopicId="uuid", TopicName="string", Partitions=["int32"])])
+ALL_TASKS = struct(ActiveTasks=TASKS, StandbyTasks=TASKS, WarmupTasks=TASKS)
+
+
+def described(**own: object) -> tuple[dict[str, object], ...]:
+    """The response that describes groups of one kind. `own` has the fields of that kind."""
+    return struct(ThrottleTimeMs="int32", Groups=[struct(
+        **ERROR, GroupId="string", GroupState="string", GroupEpoch="int32", AssignmentEpoch="int32", **own,
+        AuthorizedOperations="int32")])
+
 
 OWN += [
+    *api(69, "ConsumerGroupDescribe", "0-1", (), described(AssignorName="string", Members=[struct(
+        MemberId="string", InstanceId_null="string", RackId_null="string", MemberEpoch="int32", **CLIENT,
+        SubscribedTopicNames=["string"], SubscribedTopicRegex_null="string", Assignment=ASSIGNED,
+        TargetAssignment=ASSIGNED, MemberType_v1="int8")])),
+    *api(89, "StreamsGroupDescribe", "0", (), described(
+        Topology_null=struct(Epoch="int32", Subtopologies_null=[struct(
+            SubtopologyId="string", SourceTopics=["string"], RepartitionSinkTopics=["string"],
+            StateChangelogTopics=INTERNAL, RepartitionSourceTopics=INTERNAL)]),
+        Members=[struct(
+            MemberId="string", MemberEpoch="int32", InstanceId_null="string", RackId_null="string", **CLIENT,
+            TopologyEpoch="int32", ProcessId="string", UserEndpoint_null=ENDPOINT, ClientTags=PAIRS,
+            TaskOffsets=TASK_OFFSETS, TaskEndOffsets=TASK_OFFSETS, Assignment=ALL_TASKS,
+            TargetAssignment=ALL_TASKS, IsClassic="bool")])),
     *api(76, "ShareGroupHeartbeat", "1", struct(**MEMBER, RackId_null="string", SubscribedTopicNames_null=["string"]),
          struct(ThrottleTimeMs="int32", **ERROR, MemberId_null="string", MemberEpoch="int32",
                 HeartbeatIntervalMs="int32", Assignment_null=struct(TopicPartitions=BY_ID))),
-    *api(77, "ShareGroupDescribe", "1", GROUPS),
+    *api(77, "ShareGroupDescribe", "1", GROUPS, described(AssignorName="string", Members=[struct(
+        MemberId="string", RackId_null="string", MemberEpoch="int32", **CLIENT, SubscribedTopicNames=["string"],
+        Assignment=ASSIGNED)])),
     *api(78, "ShareFetch", "1-2",
          struct(**SESSION, MaxWaitMs="int32", MinBytes="int32", MaxBytes="int32", MaxRecords="int32", BatchSize="int32",
                 ShareAcquireMode_v2="int8", IsRenewAck_v2="bool", Topics=ACKNOWLEDGED, ForgottenTopicsData=BY_ID),

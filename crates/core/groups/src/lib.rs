@@ -71,6 +71,7 @@ pub use protocol::Protocol;
 pub use requests::{At, Commit, Heartbeat, Identity, Join, Leaver, Matching, NewOffset, Sync};
 pub use share::{DescribedSharers, QueueChange};
 pub use shelf::{Position, Shelved};
+pub use subscription::partitions as assigned_partitions;
 pub use topics::{TopicShape, Topics, UndeletedTopic};
 
 /// The prefix of the groups that store the cursors of the text protocol's queues, one per topic.

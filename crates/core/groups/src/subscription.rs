@@ -73,7 +73,7 @@ fn encode(count: usize, topics: impl FnOnce(&mut Vec<u8>)) -> Bytes {
 
 /// The partitions of an assignment; `None` if the bytes are not one. Uses no more memory than a
 /// small multiple of the bytes, because the partitions of a topic share its name.
-pub(crate) fn partitions(assignment: &[u8]) -> Option<Vec<(Arc<str>, i32)>> {
+pub fn partitions(assignment: &[u8]) -> Option<Vec<(Arc<str>, i32)>> {
     let (topics, mut rest) = count(assignment)?;
     let mut found = Vec::new();
     for _ in 0..topics {
