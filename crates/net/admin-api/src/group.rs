@@ -7,7 +7,13 @@ use utoipa::ToSchema;
 pub use walrus_admin_parts::node::Missing;
 use walrus_types::{NodeId, Offset, PartitionIndex, TimestampMs};
 
-use crate::{finding::Finding, kind, queue::QueueStatus, transaction::Hold};
+use crate::{
+    finding::Finding,
+    kind,
+    observed::{Fact, Gap},
+    queue::QueueStatus,
+    transaction::Hold,
+};
 
 /// Groups in one page, at most.
 pub const GROUPS_PAGE_MAX: usize = 1_000;
@@ -44,10 +50,14 @@ pub struct GroupSummary {
     pub unknown: u64,
     /// Records that are not read yet, in all partitions.
     pub lag_records: u64,
-    /// Bytes of the batches that are not read yet.
-    pub lag_bytes: u64,
+    /// Bytes of the batches that are not read yet. A Walrus node always reports them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lag_bytes: Option<u64>,
     /// The age of the oldest record that is not read yet, in milliseconds; 0 if all are read.
     pub lag_ms: u64,
+    /// Whether the oldest record may be older than `lag_ms`; only in an observed cluster.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lag_ms_is_minimum: bool,
     /// Records that were deleted before the group read them.
     pub lost_records: u64,
     /// The first records that the group will lose if it reads and producers write as in the last
@@ -57,6 +67,10 @@ pub struct GroupSummary {
     /// Why the group is where it is; missing if its coordinator is too old to say.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<Finding>,
+    /// Why its members or offsets are missing. Their figures have no meaning then;
+    /// only in an observed cluster.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<Gap>,
 }
 
 /// `GET /v1/groups`: a page of groups, ordered by name.
@@ -185,6 +199,16 @@ pub struct PartitionLag {
     /// The consumer has committed the same offset again, although records had waited for seconds.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub repeats_commit: bool,
+    /// While this offset stood still, its consumer has kept up with another partition.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub others_advance: bool,
+    /// Whether the next record may be older than `lag_ms`, because it was not read.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lag_ms_is_minimum: bool,
+    /// The group is a share group of an observed cluster, so it has no `queue`. `committed` and
+    /// `lag_records` mean the same as with one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_shared: bool,
     /// A share group has given up a record without a dead letter in the last minute.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub drops_records: bool,
@@ -221,6 +245,10 @@ pub struct GroupStatus {
     /// Why a Streams group gets no tasks, or got none when its last member left.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_ready: Option<String>,
+    /// For how long a tool has watched the group through Kafka's protocol, which shows no earlier
+    /// commit and no fetch. Missing in the response of a node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub watched_ms: Option<u64>,
 }
 
 kind!(GroupStatus, "Group");
@@ -265,16 +293,28 @@ impl GroupSummary {
     #[must_use]
     pub fn sum(mut self, items: &[PartitionLag]) -> Self {
         let count = |count: usize| u64::try_from(count).unwrap_or(u64::MAX);
-        let sum = |of: fn(&PartitionLag) -> Option<u64>| items.iter().filter_map(of).sum();
+        let sum = |of: fn(&PartitionLag) -> Option<u64>| {
+            items.iter().filter_map(of).fold(0, u64::saturating_add)
+        };
         self.partitions = count(items.len());
         self.unknown = count(items.iter().filter(|lag| !lag.unknown.is_empty()).count());
         self.lag_records = sum(|lag| lag.lag_records);
-        self.lag_bytes = sum(|lag| lag.lag_bytes);
+        self.lag_bytes = Some(sum(|lag| lag.lag_bytes));
         self.lost_records = sum(|lag| lag.lost_records);
         self.lag_ms = items.iter().filter_map(|lag| lag.lag_ms).max().unwrap_or(0);
         let risks = items.iter().filter_map(|lag| lag.risk.as_ref());
         self.risk = risks.min_by_key(|risk| risk.in_ms).cloned();
         self
+    }
+
+    /// Why facts of this kind are missing for the group.
+    pub fn gap(&self, fact: Fact) -> Option<&str> {
+        Gap::about(&self.gaps, fact)
+    }
+
+    /// The lag in time, which is marked if it is only a lower limit. `span` formats a duration.
+    pub fn behind(&self, span: impl Fn(u64) -> String) -> String {
+        behind(self.lag_ms, self.lag_ms_is_minimum, span)
     }
 }
 
@@ -291,10 +331,61 @@ pub struct Rebalances {
     pub joiner: Option<String>,
 }
 
+/// `4 min`; `>4 min` for a lower limit, and `?` for one that says nothing.
+fn behind(lag_ms: u64, is_minimum: bool, span: impl Fn(u64) -> String) -> String {
+    if !is_minimum {
+        span(lag_ms)
+    } else if lag_ms < 1_000 {
+        "?".to_owned()
+    } else {
+        format!(">{}", span(lag_ms))
+    }
+}
+
 impl PartitionLag {
+    /// A partition about which nothing is known yet.
+    pub const fn new(topic: String, partition: PartitionIndex) -> Self {
+        Self {
+            topic,
+            partition,
+            leader: None,
+            member: None,
+            state: ReadState::Unknown,
+            committed: None,
+            committed_at_ms: None,
+            log_start: None,
+            end: None,
+            lag_records: None,
+            lag_bytes: None,
+            lag_ms: None,
+            lost_records: None,
+            reads_per_s: None,
+            appends_per_s: None,
+            appends_bytes_per_s: None,
+            deleted: None,
+            risk: None,
+            unknown: Vec::new(),
+            stuck_ms: None,
+            fetches_advance: None,
+            repeats_commit: false,
+            others_advance: false,
+            lag_ms_is_minimum: false,
+            is_shared: false,
+            drops_records: false,
+            growing_ms: None,
+            held_by: None,
+            queue: None,
+        }
+    }
+
+    /// The same as [`GroupSummary::behind`].
+    pub fn behind(&self, span: impl Fn(u64) -> String) -> Option<String> {
+        Some(behind(self.lag_ms?, self.lag_ms_is_minimum, span))
+    }
+
     /// The offset of the record that the group has to read next.
     pub fn next(&self) -> Option<Offset> {
-        if self.queue.is_some() {
+        if self.queue.is_some() || self.is_shared {
             return self.committed.max(self.log_start);
         }
         Some(Offset(self.end?.0.saturating_sub_unsigned(self.lag_records?)))

@@ -31,6 +31,7 @@ pub mod impact;
 pub mod instance;
 pub mod link;
 pub mod node;
+pub mod observed;
 pub mod operation;
 pub mod overload;
 pub mod partition;

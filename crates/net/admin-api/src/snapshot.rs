@@ -19,6 +19,7 @@ use crate::{
     health::{ClusterHealth, NodeCheck},
     kind,
     node::{Addresses, Node},
+    observed::Observed,
     operation::Operation,
     quarantine::QuarantineView,
     scrub::ScrubView,
@@ -69,6 +70,10 @@ pub struct Snapshot {
     /// The time to the next snapshot, in the history that a node records.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub every_ms: Option<u64>,
+    /// Set if a tool has made this snapshot with Kafka's protocol, and never by a node. The fields
+    /// about segments, Raft and data directories have no meaning then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed: Option<Observed>,
 }
 
 kind!(Snapshot, "Snapshot");
@@ -567,10 +572,14 @@ pub struct PartitionEntry {
     pub leader_serves: bool,
     /// The replicas of the open segment, in order of preference.
     pub members: Vec<NodeId>,
+    /// The in-sync replicas; only in an observed cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub in_sync: Option<Vec<NodeId>>,
     /// The nodes to which the partition is pinned. It has one replica on each of them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pinned: Vec<NodeId>,
-    /// Replicas that must have a batch on disk before it is committed.
+    /// Replicas that must have a batch on disk before it is committed. In an observed cluster:
+    /// `min.insync.replicas`, or 0 if that is not known.
     pub write_quorum: u8,
     /// The log start offset.
     pub log_start: Offset,

@@ -11,6 +11,7 @@ use crate::{
     finding::{count, lasting},
     group::Missing,
     kind,
+    observed::Unmeasured,
     schema::InvalidRecords,
     snapshot::Keeps,
     usage::Flow,
@@ -80,6 +81,9 @@ pub struct TopicStatus {
     /// The known partitions; missing in a list.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub items: Vec<PartitionStatus>,
+    /// Only in an observed cluster, which also has no `writers`, `readers` and `last_write_ms`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unmeasured: Option<Unmeasured>,
 }
 
 kind!(TopicStatus, "TopicStatus");
@@ -112,8 +116,8 @@ impl TopicStatus {
     /// Adds a partition to the sums.
     pub fn count(&mut self, partition: &PartitionStatus) {
         self.known += 1;
-        self.bytes += partition.bytes;
-        self.records += partition.end.since(partition.log_start.min(partition.end));
+        self.bytes = self.bytes.saturating_add(partition.bytes);
+        self.records = self.records.saturating_add(partition.end.since(partition.log_start));
         self.last_write_ms = self.last_write_ms.max(partition.last_write_ms);
     }
 

@@ -43,6 +43,7 @@ pub fn between(before: &Snapshot, now: &Snapshot) -> Option<Snapshot> {
         at_ms: now.at_ms,
         health: now.health.clone(),
         every_ms: now.every_ms,
+        observed: now.observed.clone(),
         group: now.group.clone(),
         nodes: now.nodes.iter().map(|entry| node(before, entry)).collect::<Option<_>>()?,
         topics,

@@ -3,36 +3,8 @@
 //! The tables of `docs/health.md` and `docs/why.md` are written from this file, so its texts are
 //! Markdown. The rules that decide when a code applies are in `crates/net/diagnosis`.
 
-use super::description::{CodeDescription, Section};
+use super::description::{CodeDescription, Section, codes};
 use crate::names;
-
-macro_rules! codes {
-    ($($section:ident {
-        $($variant:ident = $name:literal, $severity:literal,
-            means $meaning:literal,
-            remedy $remedy:literal;)+
-    })+) => {
-        names! {
-            /// What a finding is about. Scripts and alerts rely on the names, so none is ever changed.
-            pub enum FindingCode {
-                $($($variant = $name,)+)+
-            }
-        }
-
-        impl FindingCode {
-            pub const fn description(self) -> CodeDescription {
-                match self {
-                    $($(Self::$variant => CodeDescription {
-                        section: Section::$section,
-                        severity: $severity,
-                        meaning: $meaning,
-                        remedy: $remedy,
-                    },)+)+
-                }
-            }
-        }
-    };
-}
 
 codes! {
     Verdict {
@@ -331,6 +303,9 @@ codes! {
         RackHasPartitions = "rack_has_partitions", "note",
             means "the loss of one rack would stop writes to some partitions",
             remedy "give their topics three replicas, in three racks";
+        NotVisible = "not_visible", "note",
+            means "on a [Kafka cluster](tools-on-kafka.md), these facts could not be checked",
+            remedy "give the user the permission that the finding names";
         NodeHidden = "node_hidden", "note",
             means "the machine of `walrusctl` does not reach the node, but another node does",
             remedy "nothing; to query the node itself, give an address that this machine reaches \

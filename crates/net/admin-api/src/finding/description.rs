@@ -26,3 +26,34 @@ pub struct CodeDescription {
     /// which names its nodes and topics.
     pub remedy: &'static str,
 }
+
+/// Defines `FindingCode` and the description of each code.
+macro_rules! codes {
+    ($($section:ident {
+        $($variant:ident = $name:literal, $severity:literal,
+            means $meaning:literal,
+            remedy $remedy:literal;)+
+    })+) => {
+        names! {
+            /// What a finding is about. Scripts and alerts rely on the names, so none is ever changed.
+            pub enum FindingCode {
+                $($($variant = $name,)+)+
+            }
+        }
+
+        impl FindingCode {
+            pub const fn description(self) -> CodeDescription {
+                match self {
+                    $($(Self::$variant => CodeDescription {
+                        section: Section::$section,
+                        severity: $severity,
+                        meaning: $meaning,
+                        remedy: $remedy,
+                    },)+)+
+                }
+            }
+        }
+    };
+}
+
+pub(super) use codes;

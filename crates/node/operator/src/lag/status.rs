@@ -292,11 +292,13 @@ fn status(me: NodeId, group: &GroupOffsets, seen: &[MeasuredLag]) -> GroupStatus
         partitions: 0,
         unknown: 0,
         lag_records: 0,
-        lag_bytes: 0,
+        lag_bytes: None,
         lag_ms: 0,
+        lag_ms_is_minimum: false,
         lost_records: 0,
         risk: None,
         cause: None,
+        gaps: Vec::new(),
     };
     let mut whole = whole.sum(&items);
     whole.partitions += group.left_out;
@@ -310,6 +312,7 @@ fn status(me: NodeId, group: &GroupOffsets, seen: &[MeasuredLag]) -> GroupStatus
         rebalances: None,
         rebalancing_ms: None,
         not_ready: group.not_ready.clone(),
+        watched_ms: None,
     }
 }
 
@@ -327,32 +330,12 @@ fn partition(
     let MeasuredLag { found, reads, backlog } = seen;
     let committed = place.committed;
     let mut lag = PartitionLag {
-        topic: topic.clone(),
-        partition: PartitionIndex(*index),
         leader: found.as_ref().ok().map(|found| found.leader),
         member: place.member.clone(),
-        state: ReadState::Unknown,
         committed: committed.map(|committed| committed.offset),
         committed_at_ms: committed.map(|committed| committed.at),
-        log_start: None,
-        end: None,
-        lag_records: None,
-        lag_bytes: None,
-        lag_ms: None,
-        lost_records: None,
         reads_per_s: reads.as_ref().ok().map(|rate| per_s(*rate)),
-        appends_per_s: None,
-        appends_bytes_per_s: None,
-        deleted: None,
-        risk: None,
-        unknown: Vec::new(),
-        fetches_advance: None,
-        repeats_commit: false,
-        drops_records: false,
-        growing_ms: None,
-        held_by: None,
-        queue: None,
-        stuck_ms: None,
+        ..PartitionLag::new(topic.clone(), PartitionIndex(*index))
     };
     match (found, backlog) {
         (Ok(found), Some(backlog)) => {

@@ -119,6 +119,7 @@ impl Look {
             nodes: self.nodes.clone(),
             health: Some(self.verdict()),
             every_ms: None,
+            observed: None,
             topics,
             operations,
         }
@@ -225,6 +226,7 @@ pub(crate) fn topic_of<'a>(
             leader_serves: metadata.is_led(chain),
             members: open.replicas.iter().map(|member| member.node).collect(),
             pinned: chain.pin().map_or_else(Vec::new, |pin| pin.nodes.clone()),
+            in_sync: None,
             write_quorum: open.write_quorum,
             log_start: chain.log_start(),
             segments: u64::try_from(chain.segments()).unwrap_or(u64::MAX),

@@ -135,6 +135,7 @@ fn whole(
         nodes: vec![],
         topics: topics(metadata, changed, |_| retention::Keep::default()),
         every_ms: None,
+        observed: None,
         health: None,
     }
 }
