@@ -11,8 +11,8 @@ use walrus_broker::ask;
 use walrus_metadata::Metadata;
 use walrus_types::{Offset, TopicPartition};
 
-use super::progress::STUCK_MS_MIN;
 use crate::Operator;
+use walrus_diagnosis::progress::STUCK_MS_MIN;
 
 /// The most partitions in a request, and the most positions in a response.
 const PARTITIONS_MAX: usize = 1_000;

@@ -6,13 +6,11 @@
 //! measures groups, `status.rs` has the results. Lists and metrics share a result for [`FRESH_MS`].
 //! The groups that are loaded anyway are measured all the time, for their rates and their troubles.
 
-mod arrivals;
 mod choice;
 pub(crate) mod fetches;
 mod log_end;
 mod measure;
 mod memory;
-mod progress;
 mod rates;
 pub mod requests;
 mod response;

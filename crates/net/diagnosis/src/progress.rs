@@ -1,21 +1,23 @@
-//! Whether groups stand still, fall behind or rebalance, from one measurement to the next. Pure.
+//! Whether groups stand still, fall behind or rebalance, from one measurement to the next.
 
 use std::collections::{HashMap, VecDeque};
 
 use walrus_admin_api::group::{GroupStatus, PartitionLag, Rebalances};
 use walrus_types::{Offset, PartitionIndex, TimestampMs, UptimeMs};
 
-use super::{arrivals::Arrivals, rates::WATCHED_MAX};
+use crate::arrivals::Arrivals;
 
 /// Records wait for this long at least before a group is stuck: clients commit every 5 s.
-pub(super) const STUCK_MS_MIN: u64 = 8_000;
+pub const STUCK_MS_MIN: u64 = 8_000;
 /// For this time after a queue has given up a record, it counts as dropping records.
 const DROPPING_MS: u64 = 60_000;
 /// What is older is forgotten.
 const WINDOW_MS: u64 = 300_000;
 
-#[derive(Debug, Default)]
-pub(super) struct Progress {
+/// What earlier measurements of groups have shown.
+#[derive(Debug)]
+pub struct Progress {
+    watched_max: usize,
     places: HashMap<(String, String, PartitionIndex), Place>,
     groups: HashMap<String, Group>,
 }
@@ -51,24 +53,29 @@ struct Group {
 }
 
 impl Progress {
+    /// It remembers `watched_max` groups, and as many pairs of group and partition.
+    pub fn new(watched_max: usize) -> Self {
+        Self { watched_max, places: HashMap::new(), groups: HashMap::new() }
+    }
+
     /// Compares a group with its earlier measurements, and writes the result into it.
-    pub(super) fn observe(&mut self, status: &mut GroupStatus, now: UptimeMs) {
+    pub fn observe(&mut self, status: &mut GroupStatus, now: UptimeMs) {
         let name = status.group.group.clone();
         for lag in &mut status.items {
             let key = (name.clone(), lag.topic.clone(), lag.partition);
-            if self.places.len() < WATCHED_MAX || self.places.contains_key(&key) {
+            if self.places.len() < self.watched_max || self.places.contains_key(&key) {
                 self.places.entry(key).or_default().observe(lag, now);
             }
         }
         status.group.lag_ms = status.items.iter().filter_map(|lag| lag.lag_ms).max().unwrap_or(0);
-        if self.groups.len() < WATCHED_MAX || self.groups.contains_key(&name) {
+        if self.groups.len() < self.watched_max || self.groups.contains_key(&name) {
             let group = self.groups.entry(name).or_default();
             status.rebalances = group.observe(status, now);
             status.rebalancing_ms = group.rebalancing_since.map(|since| now.since(since));
         }
     }
 
-    pub(super) fn forget(&mut self, now: UptimeMs) {
+    pub fn forget(&mut self, now: UptimeMs) {
         self.places.retain(|_, place| now.since(place.seen_at) <= WINDOW_MS);
         self.groups.retain(|_, group| now.since(group.seen_at) <= WINDOW_MS);
     }

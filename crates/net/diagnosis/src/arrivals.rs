@@ -1,7 +1,7 @@
-//! When the records that a group has not read have arrived, by the uptime of its coordinator. Pure.
+//! When the records that a group has not read have arrived, by the uptime of whoever watches it.
 //!
 //! Timestamps of records come from the clocks of producers, and a backfill has old ones on purpose.
-//! The log end offsets that the coordinator has seen set limits to the age of a record.
+//! The log end offsets that were seen set limits to the age of a record.
 
 use std::collections::VecDeque;
 
@@ -14,11 +14,11 @@ const TOLERANCE_MS: u64 = 5_000;
 
 /// Log end offsets with the times at which they were seen, the oldest first.
 #[derive(Debug, Default)]
-pub(super) struct Arrivals(VecDeque<(UptimeMs, Offset)>);
+pub(crate) struct Arrivals(VecDeque<(UptimeMs, Offset)>);
 
 impl Arrivals {
     /// Notes that the group has to read `next` of the records before `end`.
-    pub(super) fn observe(&mut self, next: Offset, end: Offset, now: UptimeMs) {
+    pub(crate) fn observe(&mut self, next: Offset, end: Offset, now: UptimeMs) {
         // A cut has shortened the log, so the earlier samples are about other records.
         if self.0.back().is_some_and(|(_, last)| *last > end) {
             self.0.clear();
@@ -38,7 +38,7 @@ impl Arrivals {
     }
 
     /// The age of the record at `next`, which is `by_timestamp_ms` unless that is impossible.
-    pub(super) fn age_ms(&self, next: Offset, by_timestamp_ms: u64, now: UptimeMs) -> u64 {
+    pub(crate) fn age_ms(&self, next: Offset, by_timestamp_ms: u64, now: UptimeMs) -> u64 {
         if let Some((absent_at, _)) = self.0.iter().rfind(|(_, end)| *end <= next)
             && by_timestamp_ms > now.since(*absent_at) + TOLERANCE_MS
         {
