@@ -52,11 +52,7 @@ pub fn judge_with_minimum(
 ) -> ClusterHealth {
     let probes = Probes::new(status.members(), &checks);
     let findings = causes::ordered(status, findings::of(status, &checks, &probes, nodes_min));
-    let verdict = match findings.iter().map(|finding| finding.severity).max() {
-        Some(Severity::Critical) => Verdict::Failed,
-        Some(Severity::Warning) => Verdict::Degraded,
-        Some(Severity::Note) | None => Verdict::Ok,
-    };
+    let verdict = verdict_of(&findings);
     let answers = checks.iter().filter_map(NodeCheck::status);
     let mut troubles = probes.troubles();
     troubles.extend(answers.flat_map(|answer| answer.troubles.clone()));
@@ -64,7 +60,10 @@ pub fn judge_with_minimum(
     troubles.retain(|trouble| troubles::explanation(trouble, &causes).is_none());
     ClusterHealth {
         verdict,
-        summary: summary(status, verdict, &findings),
+        summary: summary(verdict, &findings).unwrap_or_else(|| {
+            let nodes = count(status.members().count(), "node");
+            format!("{verdict}: {nodes}, {}", count(status.partitions, "partition"))
+        }),
         cluster: status.cluster.clone(),
         answered_by: status.answered_by,
         metadata_version: status.metadata_version,
@@ -74,16 +73,21 @@ pub fn judge_with_minimum(
     }
 }
 
-/// The verdict with its first finding, or with the size of the cluster if nothing is wrong.
-fn summary(status: &ClusterStatus, verdict: Verdict, findings: &[Finding]) -> String {
+pub(crate) fn verdict_of(findings: &[Finding]) -> Verdict {
+    match findings.iter().map(|finding| finding.severity).max() {
+        Some(Severity::Critical) => Verdict::Failed,
+        Some(Severity::Warning) => Verdict::Degraded,
+        Some(Severity::Note) | None => Verdict::Ok,
+    }
+}
+
+/// The verdict with its first finding; `None` if nothing is wrong.
+pub(crate) fn summary(verdict: Verdict, findings: &[Finding]) -> Option<String> {
     let problems = findings.iter().filter(|finding| finding.severity > Severity::Note).count();
     match problems {
-        0 => {
-            let nodes = count(status.members().count(), "node");
-            format!("{verdict}: {nodes}, {}", count(status.partitions, "partition"))
-        }
-        1 => format!("{verdict}: {}", findings[0].one_line()),
-        _ => format!("{verdict}: {} (and {} more)", findings[0].one_line(), problems - 1),
+        0 => None,
+        1 => Some(format!("{verdict}: {}", findings[0].one_line())),
+        _ => Some(format!("{verdict}: {} (and {} more)", findings[0].one_line(), problems - 1)),
     }
 }
 

@@ -10,6 +10,7 @@ use walrus_admin_api::{
     },
     group::{GroupStatus, GroupSummary, PartitionLag, ReadState, Rebalances},
     in_shell,
+    observed::Fact,
     topic::listed,
     why::Why,
 };
@@ -42,7 +43,7 @@ pub fn group(status: &GroupStatus, now: TimestampMs) -> Why {
     let worst = lagging.first().copied();
     let object = ObjectKind::Group.named(&status.group.group);
     let mut cause = Inquiry { object, status, worst, now }.cause();
-    if let Some(loss) = loss(&status.group) {
+    if let Some(loss) = loss(&status.group, status.watched_ms.is_some()) {
         cause.severity = Warning;
         cause.message += &format!("; retention {loss}");
     }
@@ -96,16 +97,21 @@ fn lagging(status: &GroupStatus) -> Vec<&PartitionLag> {
 
 /// Whether retention has deleted records that the group has not read, or will soon.
 pub fn loses_records(group: &GroupSummary) -> bool {
-    loss(group).is_some()
+    loss(group, false).is_some()
 }
 
 /// What retention has done, or will soon do, to records that the group has not read.
-fn loss(group: &GroupSummary) -> Option<String> {
+fn loss(group: &GroupSummary, is_observed: bool) -> Option<String> {
     if group.lost_records > 0 {
         return Some(format!("has deleted {} unread", count(group.lost_records, "record")));
     }
     let risk = group.risk.as_ref().filter(|risk| risk.in_ms < SOON_MS)?;
-    Some(format!("deletes unread records in {}", lasting(risk.in_ms)))
+    // Kafka deletes whole segments, and does not report where they end.
+    Some(match (is_observed, risk.in_ms) {
+        (true, 0) => "may delete unread records at any time".to_owned(),
+        (true, in_ms) => format!("may delete unread records in {}", lasting(in_ms)),
+        (false, in_ms) => format!("deletes unread records in {}", lasting(in_ms)),
+    })
 }
 
 fn next_record(lag: &PartitionLag) -> Option<RecordAt> {
@@ -231,7 +237,14 @@ impl Inquiry<'_> {
         let commits = |lag: &PartitionLag| {
             lag.stuck_ms.is_none() && lag.reads_per_s > Some(0.0) && lag.lag_records > Some(0)
         };
-        if self.has_members() || self.status.items.iter().any(commits) {
+        // An observer knows the time of a commit only if it has seen that commit.
+        let was_seen = |lag: &PartitionLag| {
+            self.status.watched_ms.is_some()
+                && lag.committed_at_ms.is_some()
+                && lag.stuck_ms.is_none()
+        };
+        let is_alive = self.status.items.iter().any(|lag| commits(lag) || was_seen(lag));
+        if self.has_members() || is_alive {
             return None;
         }
         let what = format!("has no members; its lag is {}", total_lag(self.status));
@@ -287,6 +300,9 @@ impl Inquiry<'_> {
             format!("is stuck at offset {offset} of {topic}/{partition}, for {stuck_for}");
         if worst.repeats_commit {
             what += ": its consumer commits this offset again and again";
+        } else if worst.others_advance {
+            what += ": its consumer commits its other partitions, so it fails or hangs at this \
+                     record, or has paused the partition";
         } else if worst.queue.is_none() {
             what += ": its consumer fails or hangs at this record, or has paused the partition";
         }
@@ -366,11 +382,17 @@ impl Inquiry<'_> {
             );
             return note(FindingCode::GroupNotCommitting, what);
         }
-        if let Some(lag) = lags.iter().find(|lag| lacks_commit(lag) && lag.queue.is_none()) {
+        let is_unread = |lag: &&PartitionLag| {
+            let is_queue = lag.queue.is_some() || lag.is_shared;
+            lacks_commit(lag) && !is_queue && self.status.group.gaps.is_empty()
+        };
+        if let Some(lag) = lags.iter().find(is_unread) {
             let what = format!("has an offset in {}, which none of its members reads", name(lag));
             return note(FindingCode::GroupBehind, what);
         }
-        if lags.iter().any(|lag| delay_ms(lag, self.now) >= DELAY_MS_MIN) {
+        let may_be_late =
+            |lag: &PartitionLag| lag.lag_ms_is_minimum && lag.committed_at_ms.is_none();
+        if lags.iter().any(|lag| delay_ms(lag, self.now) >= DELAY_MS_MIN || may_be_late(lag)) {
             let what = format!("is behind by {}", total_lag(self.status));
             return note(FindingCode::GroupBehind, what);
         }
@@ -378,7 +400,8 @@ impl Inquiry<'_> {
     }
 
     const fn has_members(&self) -> bool {
-        self.status.group.members > 0
+        // A group whose members cannot be seen may have some.
+        self.status.group.members > 0 || !self.status.group.gaps.is_empty()
     }
 
     fn details_command(&self) -> String {
@@ -422,8 +445,9 @@ const fn lacks_commit(lag: &PartitionLag) -> bool {
 
 /// A missing commit is not enough, because many applications commit rarely.
 fn is_stuck(lag: &PartitionLag) -> bool {
-    lacks_commit(lag)
-        && (lag.queue.is_some() || lag.repeats_commit || lag.fetches_advance == Some(false))
+    let has_evidence =
+        lag.repeats_commit || lag.others_advance || lag.fetches_advance == Some(false);
+    lacks_commit(lag) && (lag.queue.is_some() || has_evidence)
 }
 
 /// Whether the lag of a queue is only records that are held or delayed.
@@ -456,10 +480,13 @@ fn keeps_rebalancing(&Rebalances { count, first_ms, last_ms, .. }: &Rebalances) 
 
 fn evidence(status: &GroupStatus, lagging: &[&PartitionLag]) -> Vec<String> {
     let group = &status.group;
+    let members = match group.gap(Fact::Members) {
+        Some(_) => "unknown members".to_owned(),
+        None => count(group.members, "member"),
+    };
     let mut evidence = vec![format!(
-        "{}, {}, {}, coordinator {}; lag {}",
+        "{}, {members}, {}, coordinator {}; lag {}",
         group.state,
-        count(group.members, "member"),
         count(group.partitions, "partition"),
         group.coordinator,
         total_lag(status)
@@ -477,8 +504,10 @@ fn evidence(status: &GroupStatus, lagging: &[&PartitionLag]) -> Vec<String> {
             .push(format!("no partition is left for {idle}: each has only one reader in a group"));
     }
     if let Some(rebalances) = &status.rebalances {
+        let watched = status.watched_ms.filter(|ms| *ms < 300_000);
+        let span = watched.map_or_else(|| "five minutes".to_owned(), lasting);
         evidence.push(format!(
-            "{} in five minutes, the last {} ago",
+            "{} in {span}, the last {} ago",
             count(rebalances.count, "rebalance"),
             lasting(rebalances.last_ms)
         ));
@@ -518,7 +547,11 @@ fn total_lag(status: &GroupStatus) -> String {
     let lacks_partitions = status.items.iter().any(|lag| lag.lag_records.is_none());
     let at_least = if lacks_partitions { "at least " } else { "" };
     let records = count(status.group.lag_records, "record");
-    format!("{at_least}{records} ({})", lasting(status.group.lag_ms))
+    match (status.group.lag_ms_is_minimum, status.group.lag_ms) {
+        (true, 0..1_000) => format!("{at_least}{records}"),
+        (true, lag_ms) => format!("{at_least}{records} (at least {})", lasting(lag_ms)),
+        (false, lag_ms) => format!("{at_least}{records} ({})", lasting(lag_ms)),
+    }
 }
 
 fn name(lag: &PartitionLag) -> String {
