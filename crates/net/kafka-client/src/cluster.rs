@@ -1,7 +1,7 @@
 //! The cluster as a client sees it: its brokers, their requests, and the metadata quorum.
 
 use walrus_wire::kafka_protocol::messages::{
-    DescribeQuorumRequest, TopicName,
+    DescribeQuorumRequest, MetadataResponse, TopicName,
     describe_quorum_request::{PartitionData, TopicData},
     describe_quorum_response::ReplicaState,
 };
@@ -56,13 +56,8 @@ pub struct QuorumMember {
     pub last_caught_up_ms: i64,
 }
 
-impl Client {
-    /// The id, the controller and the brokers of the cluster. It is asked once.
-    ///
-    /// # Errors
-    /// [`Error`].
-    pub async fn overview(&self) -> Result<Overview, Error> {
-        let response = self.metadata(Some(&[]), false).await?;
+impl Overview {
+    pub(crate) fn of(response: &MetadataResponse) -> Self {
         let mut brokers = Vec::new();
         for broker in &response.brokers {
             brokers.push(Broker {
@@ -74,11 +69,21 @@ impl Client {
         }
         brokers.sort_by_key(|broker| broker.id);
         let controller = response.controller_id.0;
-        Ok(Overview {
-            cluster_id: response.cluster_id.unwrap_or_default().to_string(),
+        Self {
+            cluster_id: response.cluster_id.as_deref().unwrap_or_default().to_owned(),
             controller: (controller >= 0).then_some(controller),
             brokers,
-        })
+        }
+    }
+}
+
+impl Client {
+    /// The id, the controller and the brokers of the cluster. It is asked once.
+    ///
+    /// # Errors
+    /// [`Error`].
+    pub async fn overview(&self) -> Result<Overview, Error> {
+        Ok(Overview::of(&self.metadata(Some(&[]), false).await?))
     }
 
     /// The requests that a broker of [`Client::overview`] supports.
@@ -111,7 +116,11 @@ impl Client {
         }
     }
 
-    async fn quorum_once(&self) -> Result<Quorum, Error> {
+    /// The same with one request.
+    ///
+    /// # Errors
+    /// [`Error`].
+    pub async fn quorum_once(&self) -> Result<Quorum, Error> {
         let about = || "the metadata quorum".to_owned();
         let topic = TopicData::default()
             .with_topic_name(TopicName(text(METADATA_TOPIC)))

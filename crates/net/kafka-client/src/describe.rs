@@ -12,17 +12,19 @@ use walrus_wire::kafka_protocol::messages::{
     DescribeAclsRequest, DescribeClientQuotasRequest, DescribeConfigsRequest,
     DescribeConfigsResponse, DescribeLogDirsRequest, DescribeUserScramCredentialsRequest,
     describe_client_quotas_response::EntryData, describe_configs_request::DescribeConfigsResource,
+    describe_configs_response::DescribeConfigsResult,
 };
 
 use crate::{
     client::Client,
     connection::versions_request,
     error::Error,
+    survey::Each,
     topics::{Config, text},
 };
 
 /// The most topics in one request.
-const TOPICS_MAX: usize = 500;
+pub const TOPICS_MAX: usize = 500;
 /// Kafka's code for the source of a config that is set on its topic.
 const SET_ON_TOPIC: i8 = 1;
 /// Kafka's code for the source of a config that has its built-in default.
@@ -46,6 +48,22 @@ impl Client {
             configs.extend(Resource::Topic.configs_in(response, names)?);
         }
         Ok(configs)
+    }
+
+    /// The same with one request, in which each topic has its own result.
+    ///
+    /// # Errors
+    /// [`Error`], if the request fails as a whole.
+    pub async fn configs_of_each(
+        &self,
+        topics: &[&str],
+    ) -> Result<Each<String, Vec<Config>>, Error> {
+        let response = self.ask_any(&Resource::Topic.request(topics)).await?;
+        let each = response
+            .results
+            .into_iter()
+            .map(|result| (result.resource_name.to_string(), Resource::Topic.configs_of(result)));
+        Ok(each.collect())
     }
 
     /// The value of one config for each of these topics. A topic is left out if it lacks the
@@ -238,23 +256,27 @@ impl Resource {
         names: &[&str],
     ) -> Result<BTreeMap<String, Vec<Config>>, Error> {
         let mut by_name = BTreeMap::new();
-        for mut result in response.results {
-            let name = result.resource_name.to_string();
-            Error::check(result.error_code, result.error_message.as_deref(), || self.about(&name))?;
-            if self == Self::Broker {
-                result.configs.retain(|config| config.config_source != BUILT_IN);
-            }
-            let configs = result.configs.iter().map(|config| Config {
-                name: config.name.to_string(),
-                value: config.value.as_ref().map(ToString::to_string),
-                is_set: config.config_source == SET_ON_TOPIC,
-            });
-            by_name.insert(name, configs.collect());
+        for result in response.results {
+            by_name.insert(result.resource_name.to_string(), self.configs_of(result)?);
         }
         if let Some(missing) = names.iter().find(|name| !by_name.contains_key(**name)) {
             return Err(Error::missing(self.about(missing)));
         }
         Ok(by_name)
+    }
+
+    fn configs_of(self, mut result: DescribeConfigsResult) -> Result<Vec<Config>, Error> {
+        let about = || self.about(&result.resource_name);
+        Error::check(result.error_code, result.error_message.as_deref(), about)?;
+        if self == Self::Broker {
+            result.configs.retain(|config| config.config_source != BUILT_IN);
+        }
+        let configs = result.configs.iter().map(|config| Config {
+            name: config.name.to_string(),
+            value: config.value.as_ref().map(ToString::to_string),
+            is_set: config.config_source == SET_ON_TOPIC,
+        });
+        Ok(configs.collect())
     }
 
     /// The subject of an error.

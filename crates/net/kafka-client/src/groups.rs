@@ -32,7 +32,7 @@ const OFFSET_FETCH_STABLE: i16 = 7;
 /// The state of a group without members.
 const EMPTY: &str = "Empty";
 /// The state of a group that the coordinator does not know.
-const DEAD: &str = "Dead";
+pub(crate) const DEAD: &str = "Dead";
 /// Kafka's code for a group as a resource with configs.
 const GROUP_RESOURCE: i8 = 32;
 /// Kafka's code for the source of a config that is set on its group.
@@ -57,6 +57,10 @@ pub struct ListedGroup {
     pub name: String,
     /// `classic`, `consumer`, `share` or `streams`; empty before Kafka 3.8.
     pub kind: String,
+    /// `consumer`, `connect` and so on; empty if the group never had members.
+    pub protocol_type: String,
+    /// Kafka's name of the state; empty before Kafka 2.6.
+    pub state: String,
     /// Also true if the cluster does not report the state of the group.
     pub has_members: bool,
 }
@@ -81,14 +85,19 @@ impl Client {
         Ok(groups)
     }
 
-    /// The groups that a node coordinates.
-    async fn groups_of(&self, node: i32) -> Result<Vec<ListedGroup>, Error> {
+    /// The groups that a node coordinates, from one request.
+    ///
+    /// # Errors
+    /// [`Error`].
+    pub async fn groups_of(&self, node: i32) -> Result<Vec<ListedGroup>, Error> {
         let response =
             self.ask_node(node, &ListGroupsRequest::default(), self.limits().answer).await?;
         Error::check(response.error_code, None, || format!("the groups of node {node}"))?;
         let groups = response.groups.iter().map(|group| ListedGroup {
             name: group.group_id.to_string(),
             kind: group.group_type.to_lowercase(),
+            protocol_type: group.protocol_type.to_string(),
+            state: group.group_state.to_string(),
             has_members: !matches!(group.group_state.as_str(), EMPTY | DEAD),
         });
         Ok(groups.collect())
@@ -367,7 +376,7 @@ impl Client {
 }
 
 /// The offsets in a response, without the partitions for which the group has committed none.
-fn committed_offsets(
+pub(crate) fn committed_offsets(
     group: &str,
     response: &OffsetFetchResponse,
 ) -> Result<Vec<GroupOffset>, Error> {
@@ -428,6 +437,6 @@ fn by_topic(offsets: &[GroupOffset]) -> impl Iterator<Item = (TopicName, &[Group
 }
 
 /// The subject of an error.
-fn about(group: &str) -> String {
+pub(crate) fn about(group: &str) -> String {
     format!("group {group}")
 }

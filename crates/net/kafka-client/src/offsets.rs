@@ -215,7 +215,7 @@ fn requests_by_leader(topics: &[&Topic], at: At) -> BTreeMap<i32, ListOffsetsReq
     requests
 }
 
-fn list_offsets_request(topic: &str, partitions: &[i32], at: At) -> ListOffsetsRequest {
+pub(crate) fn list_offsets_request(topic: &str, partitions: &[i32], at: At) -> ListOffsetsRequest {
     let timestamp = match at {
         At::Beginning => EARLIEST,
         At::End | At::Stable => LATEST,

@@ -13,7 +13,7 @@ use walrus_wire::kafka_protocol::{
     protocol::StrBytes,
 };
 
-use crate::{client::Client, configs::Configured, error::Error};
+use crate::{client::Client, cluster::Overview, configs::Configured, error::Error};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Topic {
@@ -100,10 +100,19 @@ impl Client {
 
     /// The id of the cluster, and all its topics by name.
     pub async fn cluster(&self) -> Result<(String, Vec<Topic>), Error> {
+        let (overview, topics) = self.overview_with_topics().await?;
+        Ok((overview.cluster_id, topics))
+    }
+
+    /// The brokers and all topics by name, from one request.
+    ///
+    /// # Errors
+    /// [`Error`].
+    pub async fn overview_with_topics(&self) -> Result<(Overview, Vec<Topic>), Error> {
         let response = self.metadata(None, false).await?;
         let mut topics: Vec<Topic> = response.topics.iter().filter_map(read).collect();
         topics.sort_by(|a, b| a.name.cmp(&b.name));
-        Ok((response.cluster_id.unwrap_or_default().to_string(), topics))
+        Ok((Overview::of(&response), topics))
     }
 
     /// Describes one topic.

@@ -1,22 +1,24 @@
 //! The requests that this client sends, and their versions.
 //!
 //! The greatest versions are the last ones that name topics and groups one by one. Later versions
-//! add fields for brokers and for members of groups.
+//! add fields for brokers and for members of groups. Only the survey chooses a later one.
 
 use walrus_wire::{
     kafka_protocol::{
         messages::{
             AlterClientQuotasRequest, AlterPartitionReassignmentsRequest,
             AlterShareGroupOffsetsRequest, AlterUserScramCredentialsRequest, ApiVersionsRequest,
-            ApiVersionsResponse, CreateAclsRequest, CreatePartitionsRequest, CreateTopicsRequest,
-            DeleteAclsRequest, DeleteGroupsRequest, DeleteRecordsRequest, DeleteTopicsRequest,
-            DescribeAclsRequest, DescribeClientQuotasRequest, DescribeConfigsRequest,
-            DescribeGroupsRequest, DescribeLogDirsRequest, DescribeProducersRequest,
-            DescribeQuorumRequest, DescribeUserScramCredentialsRequest, ElectLeadersRequest,
+            ApiVersionsResponse, ConsumerGroupDescribeRequest, CreateAclsRequest,
+            CreatePartitionsRequest, CreateTopicsRequest, DeleteAclsRequest, DeleteGroupsRequest,
+            DeleteRecordsRequest, DeleteTopicsRequest, DescribeAclsRequest,
+            DescribeClientQuotasRequest, DescribeConfigsRequest, DescribeGroupsRequest,
+            DescribeLogDirsRequest, DescribeProducersRequest, DescribeQuorumRequest,
+            DescribeTransactionsRequest, DescribeUserScramCredentialsRequest, ElectLeadersRequest,
             FetchRequest, FindCoordinatorRequest, IncrementalAlterConfigsRequest,
-            InitProducerIdRequest, ListGroupsRequest, ListOffsetsRequest, MetadataRequest,
-            OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest, ProduceRequest,
-            SaslAuthenticateRequest, SaslHandshakeRequest, ShareGroupHeartbeatRequest,
+            InitProducerIdRequest, ListGroupsRequest, ListOffsetsRequest, ListTransactionsRequest,
+            MetadataRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
+            ProduceRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
+            ShareGroupDescribeRequest, ShareGroupHeartbeatRequest, StreamsGroupDescribeRequest,
             WriteTxnMarkersRequest,
         },
         protocol::Request,
@@ -82,6 +84,11 @@ asks! {
     ListGroupsRequest "ListGroups" 0 5
     DescribeLogDirsRequest "DescribeLogDirs" 1 4
     DescribeProducersRequest "DescribeProducers" 0 0
+    ListTransactionsRequest "ListTransactions" 0 0
+    DescribeTransactionsRequest "DescribeTransactions" 0 0
+    ConsumerGroupDescribeRequest "ConsumerGroupDescribe" 0 1
+    ShareGroupDescribeRequest "ShareGroupDescribe" 1 1
+    StreamsGroupDescribeRequest "StreamsGroupDescribe" 0 0
     WriteTxnMarkersRequest "WriteTxnMarkers" 1 1
     ShareGroupHeartbeatRequest "ShareGroupHeartbeat" 1 1
     ShareFetchRequest "ShareFetch" 2 2
