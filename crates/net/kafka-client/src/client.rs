@@ -19,6 +19,7 @@ use walrus_wire::kafka_protocol::{
 use crate::{
     connection::{Connection, Role},
     error::Error,
+    login::Login,
     security::Security,
     topics::Topic,
     versions::Ask,
@@ -108,6 +109,23 @@ impl Client {
     #[must_use]
     pub fn warnings(&self) -> &[String] {
         &self.security.warnings
+    }
+
+    /// Who the cluster takes this client for, in the words of a sentence: `user alice`.
+    #[must_use]
+    pub fn viewer(&self) -> String {
+        match self.security.logins.first() {
+            Some(Login::Scram(_, user, _) | Login::Plain(user, _)) => format!("user {user}"),
+            Some(Login::Token { .. }) => "the user of the token".to_owned(),
+            None if self.security.tls.is_some() => "this TLS client".to_owned(),
+            None => "a client without a login".to_owned(),
+        }
+    }
+
+    /// This client with other time limits. Its connections are its own.
+    #[must_use]
+    pub fn with_limits(&self, limits: Limits) -> Self {
+        Self { limits, ..self.apart() }
     }
 
     #[must_use]

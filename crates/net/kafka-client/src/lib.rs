@@ -21,7 +21,8 @@
 //!
 //! `client.rs` finds the right node, `connection` exchanges requests and responses; `topics.rs`,
 //! `leaders.rs`, `offsets.rs`, `groups.rs`, `partition.rs`, `cluster.rs`, `configs.rs`, `access.rs`
-//! and `describe.rs` have one method for each request.
+//! and `describe.rs` have one method for each request. [`survey`] asks one broker about many things
+//! at once.
 
 mod access;
 mod client;
@@ -49,6 +50,8 @@ pub mod secret_file;
 mod security;
 mod session;
 mod streams;
+pub mod survey;
+mod token;
 mod topics;
 mod versions;
 mod worker;

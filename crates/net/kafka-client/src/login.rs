@@ -1,16 +1,17 @@
 //! Who a client is. `connection/sasl.rs` proves it to a node.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::collections::BTreeMap;
 
 use walrus_login::{Mechanism, Secret};
+
+use crate::token::TokenSource;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Login {
     Scram(Mechanism, String, Secret),
     Plain(String, Secret),
     Token {
-        /// The file is read for each login, so that another program can renew the token.
-        file: PathBuf,
+        source: TokenSource,
         /// These pairs are sent with the token.
         extensions: BTreeMap<String, String>,
     },

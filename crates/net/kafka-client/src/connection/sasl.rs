@@ -18,7 +18,7 @@ use walrus_wire::kafka_protocol::{
 };
 
 use super::{Closed, Connection};
-use crate::{error::Error, login::Login, secret_file, versions::Ask};
+use crate::{error::Error, login::Login, versions::Ask};
 
 /// Nodes reject a login that follows another one sooner than this.
 const RENEW_AFTER_MIN: Duration = Duration::from_secs(1);
@@ -118,8 +118,8 @@ impl Exchange<'_> {
                 expected.check(&last.auth_bytes).map_err(|why| self.failed(&why))?;
                 last
             }
-            Login::Token { file, extensions } => {
-                let token = secret_file::read(file).map_err(|why| self.failed(&why))?;
+            Login::Token { source, extensions } => {
+                let token = source.token().await.map_err(|why| self.failed(&why))?;
                 let mut message = format!("n,,\x01auth=Bearer {}\x01", token.expose().trim());
                 for (name, value) in extensions {
                     message.extend([name.as_str(), "=", value.as_str(), "\x01"]);

@@ -34,10 +34,25 @@ impl Client {
     ) -> Result<Self, String> {
         let addresses = addresses.split(',').map(parse_address).collect::<Result<_, _>>()?;
         let client = Self::new(addresses, limits);
-        let Some(file) = properties else { return Ok(client) };
-        let security = security(&Properties::read(file)?);
-        let security = security.map_err(|why| format!("{}: {why}", file.display()))?;
-        Ok(client.secured(security))
+        match properties {
+            Some(file) => client.with_properties_file(file, None),
+            None => Ok(client),
+        }
+    }
+
+    /// This client with the TLS and login of a properties file. `token_command` is a shell command
+    /// that prints the token for OAUTHBEARER. It is no property, because such files are passed
+    /// around, and nobody expects one to run a program. Blocks on the disk.
+    ///
+    /// # Errors
+    /// What is wrong with the file, or with one that it names.
+    pub fn with_properties_file(
+        self,
+        file: &Path,
+        token_command: Option<&str>,
+    ) -> Result<Self, String> {
+        let security = security(&Properties::read(file)?, token_command);
+        Ok(self.secured(security.map_err(|why| format!("{}: {why}", file.display()))?))
     }
 
     /// This client with the TLS and login that the text of a properties file asks for. Relative
@@ -46,7 +61,7 @@ impl Client {
     /// # Errors
     /// What is wrong with the properties, or with a file that they name.
     pub fn with_properties(self, text: &str) -> Result<Self, String> {
-        Ok(self.secured(security(&Properties::parse(text, Path::new("")))?))
+        Ok(self.secured(security(&Properties::parse(text, Path::new("")), None)?))
     }
 }
 
@@ -78,7 +93,7 @@ pub fn registry_login(
     Ok((tls, authorization(&properties)))
 }
 
-fn security(properties: &Properties<'_>) -> Result<Security, String> {
+fn security(properties: &Properties<'_>, token_command: Option<&str>) -> Result<Security, String> {
     let (has_tls, has_login) = match properties.word(&["security.protocol"]).as_str() {
         "" | "PLAINTEXT" => (false, false),
         "SSL" => (true, false),
@@ -93,7 +108,9 @@ fn security(properties: &Properties<'_>) -> Result<Security, String> {
     let tls = if has_tls { Some(tls::connector(properties)?) } else { None };
     let mut security = Security::new(tls, None);
     if has_login {
-        security.logins = sasl::logins(properties)?.into();
+        security.logins = sasl::logins(properties, token_command)?.into();
+    } else if token_command.is_some() {
+        return Err("a token command needs security.protocol=SASL_SSL or SASL_PLAINTEXT".into());
     }
     security.warnings = unused::warnings(properties, &security).into();
     Ok(security)

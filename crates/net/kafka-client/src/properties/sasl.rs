@@ -8,7 +8,10 @@ use super::{
     file::Properties,
     jaas::{self, Options},
 };
-use crate::login::Login;
+use crate::{
+    login::Login,
+    token::{TokenCommand, TokenSource},
+};
 
 const MECHANISM: &[&str] = &["sasl.mechanism", "sasl.mechanisms"];
 const JAAS: &str = "sasl.jaas.config";
@@ -22,12 +25,22 @@ const EXTENSION_PREFIXES: [&str; 2] = ["extension_", "unsecuredLoginExtension_"]
 
 /// The logins that the file may mean, the most likely first. There is at least one, and there are
 /// two if a backslash makes a difference.
-pub(super) fn logins(properties: &Properties<'_>) -> Result<Vec<Login>, String> {
-    let scram = match properties.word(MECHANISM).as_str() {
+pub(super) fn logins(
+    properties: &Properties<'_>,
+    token_command: Option<&str>,
+) -> Result<Vec<Login>, String> {
+    let mechanism = properties.word(MECHANISM);
+    if let Some(line) = token_command {
+        if !matches!(mechanism.as_str(), "" | "OAUTHBEARER") {
+            return Err("a token command needs sasl.mechanism=OAUTHBEARER".into());
+        }
+        return Ok(vec![token(properties, TokenSource::Command(TokenCommand::new(line)))]);
+    }
+    let scram = match mechanism.as_str() {
         "PLAIN" => None,
         "SCRAM-SHA-256" => Some(Mechanism::ScramSha256),
         "SCRAM-SHA-512" => Some(Mechanism::ScramSha512),
-        "OAUTHBEARER" => return Ok(vec![token(properties)?]),
+        "OAUTHBEARER" => return Ok(vec![token(properties, token_file(properties)?)]),
         _ => {
             let why = "set sasl.mechanism to PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER; \
                        Kerberos and AWS_MSK_IAM are not supported";
@@ -117,11 +130,15 @@ fn jaas_options(properties: &Properties<'_>) -> Option<Options> {
     as_in_java.or_else(|| jaas::as_in_shell(properties.as_written(&[JAAS])?))
 }
 
-fn token(properties: &Properties<'_>) -> Result<Login, String> {
+fn token_file(properties: &Properties<'_>) -> Result<TokenSource, String> {
     let url = properties.get(&[TOKEN_URL]).unwrap_or_default();
     let Some(file) = url.strip_prefix("file:") else {
         return Err(format!("tokens are read from a file: set {TOKEN_URL}=file:/PATH"));
     };
+    Ok(TokenSource::File(file.into()))
+}
+
+fn token(properties: &Properties<'_>, source: TokenSource) -> Login {
     let mut extensions = BTreeMap::new();
     for (name, value) in jaas_options(properties).unwrap_or_default() {
         if let Some(name) = extension_name(&name) {
@@ -132,7 +149,7 @@ fn token(properties: &Properties<'_>) -> Result<Login, String> {
         extensions.insert(name.to_owned(), value.to_owned());
     }
     extensions.retain(|name, value| is_valid(name, value));
-    Ok(Login::Token { file: file.into(), extensions })
+    Login::Token { source, extensions }
 }
 
 fn extension_name(option: &str) -> Option<&str> {

@@ -1,10 +1,10 @@
 //! How files of Java and of librdkafka are read.
 
 use super::*;
-use crate::login::Login;
+use crate::{login::Login, token::TokenSource};
 
 fn read(text: &str) -> Result<Security, String> {
-    security(&Properties::parse(text, Path::new("/x")))
+    security(&Properties::parse(text, Path::new("/x")), None)
 }
 
 /// The logins that are tried, in their order.
@@ -14,7 +14,8 @@ fn login(text: &str) -> Result<String, String> {
             format!("{} {user} {}", mechanism.name(), password.expose())
         }
         Login::Plain(user, password) => format!("PLAIN {user} {}", password.expose()),
-        Login::Token { file, .. } => file.display().to_string(),
+        Login::Token { source: TokenSource::File(file), .. } => file.display().to_string(),
+        Login::Token { source: TokenSource::Command(_), .. } => "a command".to_owned(),
     };
     Ok(read(text)?.logins.iter().map(shown).collect::<Vec<_>>().join(" | "))
 }
@@ -142,5 +143,15 @@ fn a_property_without_effect_is_named_and_its_value_is_not() {
     ] {
         let warnings = read(&format!("{start}\n{rest}")).unwrap().warnings.join("\n");
         assert!(warnings.contains(expected) && !warnings.contains("secret"), "{rest}: {warnings}");
+    }
+}
+
+#[test]
+fn a_token_command_is_never_silently_ignored() {
+    let with_command = |text| security(&Properties::parse(text, Path::new("/x")), Some("true"));
+    let accepted = with_command("security.protocol=SASL_PLAINTEXT").unwrap();
+    assert_eq!(accepted.logins[0].mechanism(), "OAUTHBEARER");
+    for text in ["", "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN"] {
+        assert!(with_command(text).unwrap_err().starts_with("a token command needs"), "{text}");
     }
 }
