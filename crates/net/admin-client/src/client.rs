@@ -8,6 +8,7 @@ mod actor;
 mod health;
 mod history;
 mod kafka;
+mod observing;
 
 use std::{
     collections::BTreeMap,
@@ -23,6 +24,7 @@ use walrus_admin_api::{
     Endpoint, Head, Kind,
     cluster::{ClusterStatus, Readiness, SelfStatus},
 };
+use walrus_observer::Observer;
 use walrus_types::NodeId;
 
 pub use self::{actor::actor, history::Recording};
@@ -44,6 +46,8 @@ pub struct Client {
     /// The endpoints at which nodes responded. The addresses that nodes register may be valid only
     /// in the network of the nodes.
     met: Arc<Mutex<BTreeMap<NodeId, Endpoint>>>,
+    /// It responds in place of the endpoints, if these are the client ports of a Kafka cluster.
+    observer: Option<Observer>,
 }
 
 impl Client {
@@ -55,7 +59,13 @@ impl Client {
     pub fn new(endpoints: Vec<Endpoint>, answer_max: Duration) -> Self {
         assert!(!endpoints.is_empty(), "a client needs an endpoint");
         let credentials = Credentials::default();
-        Self { endpoints: endpoints.into(), answer_max, credentials, met: Arc::default() }
+        Self {
+            endpoints: endpoints.into(),
+            answer_max,
+            credentials,
+            met: Arc::default(),
+            observer: None,
+        }
     }
 
     /// This client with a login.
@@ -101,7 +111,7 @@ impl Client {
         at: &Endpoint,
         path: &str,
     ) -> Result<T, ClientError> {
-        ask(self.port(at), Method::GET, path, None, self.answer_max).await
+        self.ask_at(at, Method::GET, path, None).await
     }
 
     /// The state of the node at one endpoint. This request needs neither a login nor TLS.
@@ -117,6 +127,7 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn probe(&self, at: &Endpoint, path: &str) -> Result<Readiness, ClientError> {
+        self.needs_admin_port()?;
         let nobody = Credentials::default();
         let answer = AdminPort { at, credentials: &nobody }.exchange(
             Method::GET,
@@ -139,6 +150,7 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn metrics(&self, at: &Endpoint) -> Result<String, ClientError> {
+        self.needs_admin_port()?;
         let node = self.port(at);
         match node.exchange(Method::GET, "/metrics", None, self.answer_max).await? {
             (200, page) => Ok(String::from_utf8_lossy(&page).into_owned()),
@@ -171,7 +183,7 @@ impl Client {
         path: &str,
         body: &impl Serialize,
     ) -> Result<T, ClientError> {
-        ask(self.port(at), Method::POST, path, Some(encode(body)), self.answer_max).await
+        self.ask_at(at, Method::POST, path, Some(encode(body))).await
     }
 
     /// Sends a PUT request to one endpoint.
@@ -184,7 +196,20 @@ impl Client {
         path: &str,
         body: &impl Serialize,
     ) -> Result<T, ClientError> {
-        ask(self.port(at), Method::PUT, path, Some(encode(body)), self.answer_max).await
+        self.ask_at(at, Method::PUT, path, Some(encode(body))).await
+    }
+
+    async fn ask_at<T: Kind + DeserializeOwned>(
+        &self,
+        at: &Endpoint,
+        method: Method,
+        path: &str,
+        body: Option<Bytes>,
+    ) -> Result<T, ClientError> {
+        match &self.observer {
+            Some(observer) => observing::ask(observer, at, &method, path).await,
+            None => ask(self.port(at), method, path, body, self.answer_max).await,
+        }
     }
 
     async fn anywhere<T: Kind + DeserializeOwned>(
@@ -193,6 +218,9 @@ impl Client {
         path: &str,
         body: Option<Bytes>,
     ) -> Result<T, ClientError> {
+        if let Some(observer) = &self.observer {
+            return observing::ask(observer, &self.endpoints[0], &method, path).await;
+        }
         let mut failures = Vec::new();
         let first = self.first_alive().await;
         for at in self.endpoints[first..].iter().chain(&self.endpoints[..first]) {
@@ -235,6 +263,9 @@ impl Client {
 
     /// Finds out which node is at each endpoint, for [`Client::address`].
     pub async fn meet(&self) {
+        if self.observer.is_some() {
+            return;
+        }
         let asking = self.endpoints.iter().cloned().map(|at| {
             let credentials = self.credentials.clone();
             async move {

@@ -16,3 +16,4 @@ pub use client::{Client, actor};
 pub use credentials::{Credentials, CredentialsError, LoginSettings};
 pub use error::ClientError;
 pub use http::{AdminPort, Method};
+pub use walrus_observer::Observer;

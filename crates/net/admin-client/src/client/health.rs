@@ -42,6 +42,9 @@ impl Client {
         &self,
         nodes_min: usize,
     ) -> Result<ClusterHealth, ClientError> {
+        if self.observer.is_some() {
+            return self.get(&format!("/v1/cluster/health?nodes={nodes_min}")).await;
+        }
         self.meet().await;
         let mut status: ClusterStatus = self.get("/v1/cluster").await?;
         let members: Vec<(NodeId, String)> =
@@ -200,6 +203,7 @@ mod tests {
             topics: vec![],
             operations: None,
             every_ms: None,
+            observed: None,
             health: None,
         }
     }

@@ -11,6 +11,9 @@ impl Client {
     /// # Errors
     /// [`ClientError`], if no node responds.
     pub async fn kafka_addresses(&self) -> Result<Vec<Endpoint>, ClientError> {
+        if self.observer.is_some() {
+            return Ok(self.endpoints.to_vec());
+        }
         self.meet().await;
         let status: ClusterStatus = self.get("/v1/cluster").await?;
         let serving = status.members().filter(|node| node.state.serves());

@@ -7,7 +7,8 @@ use toml::{
     de::{DeTable, DeValue},
 };
 
-use super::{Config, ConfigError, Context, NoContext, Theme};
+use super::{Config, ConfigError, Context, Kafka, NoContext, Theme};
+use crate::LoginSettings;
 use walrus_admin_api::{Endpoint, settings};
 
 type Value<'i> = Spanned<DeValue<'i>>;
@@ -156,12 +157,18 @@ impl<'a> Place<'a> {
             let name = format!("{full}.{}", key.get_ref());
             let span = value.span();
             match key.get_ref().as_ref() {
-                "endpoints" => {
-                    for (word, span) in self.words(&name, value)? {
-                        let endpoint: Result<Endpoint, _> = word.parse();
-                        let endpoint = endpoint.map_err(|why| self.wrong(&span, &name, why))?;
-                        context.endpoints.push(endpoint);
-                    }
+                "endpoints" => context.endpoints = self.addresses(&name, value)?,
+                "bootstrap" => {
+                    context.kafka.get_or_insert_default().bootstrap =
+                        self.addresses(&name, value)?;
+                }
+                "client-config" => {
+                    let file = self.word(&name, value)?.into();
+                    context.kafka.get_or_insert_default().client_config = Some(file);
+                }
+                "token-command" => {
+                    let line = self.word(&name, value)?.to_owned();
+                    context.kafka.get_or_insert_default().token_command = Some(line);
                 }
                 "production" => {
                     let is = value.get_ref().as_bool();
@@ -197,11 +204,37 @@ impl<'a> Place<'a> {
                 }
             }
         }
-        if context.endpoints.is_empty() {
-            let why = "a context needs an endpoint, like endpoints = [\"host:7071\"]";
-            return Err(self.wrong(&named, &format!("{full}.endpoints"), why));
+        match flaw_of(&context) {
+            Some((key, why)) => Err(self.wrong(&named, &format!("{full}.{key}"), why)),
+            None => Ok(context),
         }
-        Ok(context)
+    }
+
+    fn addresses(self, key: &str, value: &Value<'a>) -> Result<Vec<Endpoint>, ConfigError> {
+        let mut addresses = Vec::new();
+        for (word, span) in self.words(key, value)? {
+            addresses.push(word.parse::<Endpoint>().map_err(|why| self.wrong(&span, key, why))?);
+        }
+        Ok(addresses)
+    }
+}
+
+/// The key that a context lacks or must not have, and why.
+fn flaw_of(context: &Context) -> Option<(&'static str, &'static str)> {
+    let Some(Kafka { bootstrap, .. }) = &context.kafka else {
+        let why = "a context needs an endpoint, like endpoints = [\"host:7071\"]";
+        return context.endpoints.is_empty().then_some(("endpoints", why));
+    };
+    let LoginSettings { registry, registry_config, .. } = context.login.clone();
+    let only_registry = LoginSettings { registry, registry_config, ..LoginSettings::default() };
+    if bootstrap.is_empty() {
+        Some(("bootstrap", "a Kafka cluster needs an address, like bootstrap = [\"host:9092\"]"))
+    } else if !context.endpoints.is_empty() {
+        Some(("endpoints", "a context has either endpoints or bootstrap"))
+    } else if context.login != only_registry {
+        Some(("client-config", "with bootstrap, TLS and login come only from this file"))
+    } else {
+        None
     }
 }
 
@@ -243,6 +276,9 @@ mod tests {
                 "f:4: contexts.a.endpoints: \"n\" is not an endpoint",
             ),
             ("[contexts.a]\nendpoints = [1]", "f:2: contexts.a.endpoints: expected a string"),
+            ("[contexts.a]\nclient-config = \"c\"", "contexts.a.bootstrap: a Kafka cluster needs"),
+            ("[contexts.a]\nbootstrap = \"k:1\"\nendpoints = \"n:1\"", "either endpoints or"),
+            ("[contexts.a]\nbootstrap = \"k:1\"\nca = \"c\"", "login come only from this file"),
             ("[contexts.a]\nproduction = 1", "f:2: contexts.a.production: expected true or"),
             (
                 "[contexts.a]\ncolour = \"mud\"",

@@ -17,6 +17,11 @@
 //! user = "ops"                # or certificate and key, token-file, exec
 //! password-file = "/home/ops/.walrus-password"
 //!
+//! [contexts.old]              # a cluster that is asked with Kafka's protocol
+//! bootstrap = ["kafka1:9093"]
+//! client-config = "/home/ops/client.properties"
+//! token-command = "print-token --region eu"
+//!
 //! [keys]
 //! sort = ["o", "f2"]
 //! ```
@@ -57,8 +62,10 @@ pub struct Config {
 /// A named cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Context {
-    /// Admin ports of its nodes; at least one.
+    /// Admin ports of its nodes; at least one, unless `kafka` is set.
     pub endpoints: Vec<Endpoint>,
+    /// Set if the cluster is asked with Kafka's protocol.
+    pub kafka: Option<Kafka>,
     /// `walrus-tui` starts read-only in production contexts.
     pub production: bool,
     /// The colour of the header in `walrus-tui`.
@@ -67,6 +74,24 @@ pub struct Context {
     pub restart_command: Option<String>,
     /// How to log in.
     pub login: LoginSettings,
+}
+
+/// How to reach a cluster through its client ports alone.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Kafka {
+    /// At least one.
+    pub bootstrap: Vec<Endpoint>,
+    /// The properties of a client, for TLS and login.
+    pub client_config: Option<PathBuf>,
+    /// A shell command that prints a token for OAUTHBEARER.
+    pub token_command: Option<String>,
+}
+
+impl Context {
+    /// Its admin ports, or its bootstrap addresses.
+    pub fn addresses(&self) -> &[Endpoint] {
+        self.kafka.as_ref().map_or(&self.endpoints, |kafka| &kafka.bootstrap)
+    }
 }
 
 /// The colours that a terminal supports.
