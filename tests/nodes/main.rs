@@ -10,6 +10,7 @@ mod compaction;
 mod compose;
 mod console;
 mod console_acts;
+mod console_kafka;
 mod console_records;
 mod console_tasks;
 mod console_web;

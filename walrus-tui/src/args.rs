@@ -11,7 +11,7 @@ use walrus_types::units;
 
 use crate::{app::past::Speed, input::keymap::Key, screen::Screen};
 
-/// Watch and operate a Walrus cluster in a terminal or in a browser
+/// Watch and operate a Walrus cluster, or a Kafka cluster, in a terminal or in a browser
 #[derive(Debug, Clone, Parser)]
 #[command(
     name = "walrus-tui",
@@ -19,6 +19,7 @@ use crate::{app::past::Speed, input::keymap::Key, screen::Screen};
     after_help = "Examples:\n  \
         walrus-tui                                   use the current context, or 127.0.0.1:7071\n  \
         walrus-tui --endpoint n1:7071 --endpoint n2:7071\n  \
+        walrus-tui --bootstrap kafka1:9092           look at a Kafka cluster\n  \
         walrus-tui --context prod-eu --record bad-night.rec\n  \
         walrus-tui replay bad-night.rec --speed 4    space pauses, [ ] step, t goes to a time\n  \
         walrus-tui --at 03:12                        show last night, without a recording\n  \
@@ -40,6 +41,16 @@ pub struct Args {
     /// Admin port of any node; may be repeated, the next one is used when a node is down
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
     pub endpoint: Vec<Endpoint>,
+    /// Look at a Kafka cluster through this broker, with Kafka's protocol; may be repeated
+    #[arg(long, visible_alias = "bootstrap-server", value_name = "HOST:PORT", value_delimiter = ',',
+          conflicts_with_all = ["endpoint", "context", "demo", "tls_dir", "at"])]
+    pub bootstrap: Vec<Endpoint>,
+    /// With --bootstrap: the properties file of a Kafka client, for TLS and login
+    #[arg(long, value_name = "FILE", requires = "bootstrap")]
+    pub client_config: Option<PathBuf>,
+    /// With --client-config: a shell command that prints a token for OAUTHBEARER
+    #[arg(long, value_name = "LINE", requires = "client_config")]
+    pub token_command: Option<String>,
     /// Use the cluster of this context
     #[arg(long, value_name = "NAME", conflicts_with_all = ["endpoint", "demo"])]
     pub context: Option<String>,

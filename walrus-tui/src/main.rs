@@ -28,6 +28,8 @@ use walrus_tui::{
 
 /// How long `--once` waits for data.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// The same for a Kafka cluster, whose first round of requests takes longer with many brokers.
+const KAFKA_PATIENCE: Duration = Duration::from_secs(120);
 /// Exit status for wrong usage, the same as clap's.
 const USAGE: u8 = 2;
 
@@ -67,9 +69,7 @@ fn show(args: &Args) -> Result<(), Failed> {
         let feed = if args.demo {
             Feed::Demo(Demo::of(startup::simulated(args)))
         } else {
-            let chosen = startup::chosen(args, &config).map_err(wrong)?;
-            startup::send(&mut app, &chosen, &config);
-            Feed::Live(live::Cluster::of(&chosen).map_err(wrong)?)
+            Feed::Live(connect(args, &config, &mut app)?)
         };
         return serve(args, listen, feed, &app, &config);
     }
@@ -102,18 +102,28 @@ fn show(args: &Args) -> Result<(), Failed> {
     let source: Box<dyn Source> = if args.demo {
         Box::new(Demo::of(startup::simulated(args)))
     } else {
-        let chosen = startup::chosen(args, &config).map_err(wrong)?;
-        startup::send(&mut app, &chosen, &config);
-        Box::new(live::Cluster::of(&chosen).map_err(wrong)?)
+        Box::new(connect(args, &config, &mut app)?)
     };
     let file = args.record.as_deref().map(recording).transpose()?;
     let running = source::start(source, began).map_err(failed)?;
     if view.once {
-        once::fill(&mut app, &running, PATIENCE).map_err(failed)?;
+        let patience = if app.kind().is_kafka() { KAFKA_PATIENCE } else { PATIENCE };
+        once::fill(&mut app, &running, patience).map_err(failed)?;
         return write_once(args, app);
     }
     let recording = Recording { in_memory: true, file };
     run(args, app, running, Settings { began, recording, config })
+}
+
+/// The cluster that the command line chooses. It becomes the target of `app`.
+fn connect(args: &Args, config: &Config, app: &mut App) -> Result<live::Cluster, Failed> {
+    let chosen = startup::chosen(args, config).map_err(wrong)?;
+    startup::send(app, &chosen, config);
+    let cluster = live::Cluster::of(&chosen).map_err(wrong)?;
+    for warning in cluster.warnings() {
+        drop(writeln!(std::io::stderr(), "walrus-tui: {}", printable_lines(&warning)));
+    }
+    Ok(cluster)
 }
 
 /// Runs `walrus-tui --web`, on the screen that `app` shows.
@@ -124,6 +134,9 @@ fn serve(
     app: &App,
     config: &Config,
 ) -> Result<(), Failed> {
+    if args.record.is_some() && app.kind().is_kafka() {
+        return Err(wrong("--record cannot be combined with --web; record in a terminal"));
+    }
     if args.record.is_some() {
         return Err(wrong("--record cannot be combined with --web; the nodes keep the last day"));
     }

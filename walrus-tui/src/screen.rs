@@ -8,6 +8,7 @@ pub enum Screen {
     /// Cluster health, the flow of data, charts and nodes
     Overview,
     /// State, load and disk of each node
+    #[value(alias = "brokers")]
     Nodes,
     /// Topics with sizes, rates, writers and readers
     Topics,
@@ -114,11 +115,5 @@ impl Screen {
     pub fn about(self) -> String {
         let value = self.to_possible_value();
         value.and_then(|value| value.get_help().map(ToString::to_string)).unwrap_or_default()
-    }
-
-    /// The index of its tab in [`TABS`].
-    #[must_use]
-    pub fn tab(self) -> usize {
-        TABS.iter().position(|tab| tab.screens.contains(&self)).unwrap_or(0)
     }
 }

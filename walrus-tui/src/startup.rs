@@ -3,11 +3,11 @@
 use std::path::{Path, PathBuf};
 
 use walrus_admin_client::context::{
-    self, Asked, Chosen, Config, ConfigError, NoContext, default_path,
+    self, Asked, Chosen, Config, ConfigError, Context, Kafka, NoContext, default_path,
 };
 
 use crate::{
-    app::{App, Place, Target, guard::Guard},
+    app::{App, Place, Target},
     args::{Args, ColorsArg, Output, View},
     input::keymap::{Keymap, KeysError},
     place,
@@ -29,6 +29,8 @@ pub enum StartupError {
     NotAPartition(String),
     #[error("--of needs --screen timeline or --screen instances")]
     NoScreenOfObject,
+    #[error("--tls-dir is for a Walrus cluster; this context gets TLS from its client-config")]
+    TlsDirForKafka,
 }
 
 /// An environment variable that is not empty.
@@ -66,6 +68,14 @@ pub fn keys(config: &Config) -> Result<Keymap, StartupError> {
 /// # Errors
 /// The context does not exist, or an endpoint is not valid.
 pub fn chosen(args: &Args, config: &Config) -> Result<Chosen, StartupError> {
+    if !args.bootstrap.is_empty() {
+        let kafka = Some(Kafka {
+            bootstrap: args.bootstrap.clone(),
+            client_config: args.client_config.clone(),
+            token_command: args.token_command.clone(),
+        });
+        return Ok(Chosen { name: None, context: Context { kafka, ..Context::default() } });
+    }
     let endpoints = set("WALRUS_ENDPOINTS");
     let context = set("WALRUS_CONTEXT");
     let asked = Asked {
@@ -75,6 +85,10 @@ pub fn chosen(args: &Args, config: &Config) -> Result<Chosen, StartupError> {
         env_context: context.as_deref(),
     };
     let mut chosen = config.choose(asked)?;
+    // The login of a Walrus cluster in the environment is not meant for a Kafka cluster.
+    if chosen.context.kafka.is_some() {
+        return if args.tls_dir.is_some() { Err(StartupError::TlsDirForKafka) } else { Ok(chosen) };
+    }
     let tls_dir = args.tls_dir.clone().or_else(|| set("WALRUS_TLS_DIR"));
     chosen.context.login = chosen.context.login.with_own(tls_dir, set("WALRUS_TOKEN"));
     Ok(chosen)
@@ -113,7 +127,7 @@ pub fn app(view: &View, config: &Config) -> Result<App, StartupError> {
 /// Connects the console to the chosen cluster.
 pub fn send(app: &mut App, chosen: &Chosen, config: &Config) {
     app.target = Target::to(chosen);
-    app.guard = Guard::new(chosen.context.production);
+    app.guard = app.target.guard();
     app.contexts = config.contexts.keys().cloned().collect();
 }
 

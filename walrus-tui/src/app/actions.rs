@@ -75,6 +75,13 @@ impl App {
 
     /// Starts an action that was entered as a command.
     pub(super) fn begin(&mut self, item: MenuItem) -> Vec<Effect> {
+        let item = match self.kind().adapt(item) {
+            Ok(item) => item,
+            Err(why) => {
+                self.tell(why);
+                return Vec::new();
+            }
+        };
         match self.permit() {
             Ok(_asked_again_when_it_is_sent) => self.came(Dialog::begin(item)),
             Err(why) => {

@@ -6,6 +6,7 @@ use walrus_types::TimestampMs;
 
 use super::{App, Effect, Place, lists::RowOf};
 use crate::{
+    input::keymap::Action,
     model::Fetched,
     screen::Screen,
     source::{ChartsName, Detail, Moment, tape::Direction},
@@ -70,6 +71,9 @@ impl App {
     /// user has chosen another.
     #[must_use]
     pub fn shown_range(&self) -> Option<Range> {
+        if !self.kind().has_key(Action::Range) {
+            return None;
+        }
         let (None, Place::Moment(moment)) = (self.range, self.place()) else { return self.range };
         let now = self.wall_now().unwrap_or(moment.at);
         let reaching = Range::ALL.into_iter().find(|range| range.start(now) < moment.at);
@@ -118,8 +122,8 @@ impl App {
     }
 
     pub(super) fn open_moment(&mut self, moment: Moment) -> Vec<Effect> {
-        if self.is_replay() {
-            // A recording has no timeline of a moment, but it has the moment itself.
+        if self.is_replay() || self.kind().is_kafka() {
+            // These have no timeline of a moment, but the tape has the moment itself.
             self.show_wall(moment.at);
             return Vec::new();
         }

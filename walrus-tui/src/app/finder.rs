@@ -109,8 +109,16 @@ impl App {
     pub fn matches(&self, typed: &str) -> Vec<Match> {
         let typed = typed.trim_start();
         let goal_of = |command: &str| command::goal(&self.model, &self.contexts, command);
+        let cluster = self.kind();
         // After the verb of an action, only its targets can be meant.
         if let Some(verb) = Verb::of(typed) {
+            let is_offered = match verb {
+                Verb::View(view) => cluster.has_command(view.start),
+                Verb::Action(action, _) => cluster.why_no_action(action).is_none(),
+            };
+            if !is_offered {
+                return Vec::new();
+            }
             let targets = verb.targets(&self.model).into_iter();
             let action = |name: String| {
                 // A setting without a value would be unset.
@@ -126,16 +134,23 @@ impl App {
         }
         let mut search = Search { typed: typed.trim_end().to_lowercase(), found: Vec::new() };
         for screen in Screen::value_variants() {
-            let goal = || Goal::Open(Place::Screen(*screen).into());
-            search.offer("screen", &screen.title().to_lowercase(), &screen.about(), goal);
+            let place = Place::Screen(*screen);
+            if cluster.shows(&place) {
+                let title = cluster.title(&place).to_lowercase();
+                search
+                    .offer("screen", &title, &cluster.about(*screen), || Goal::Open(place.into()));
+            }
         }
         self.offer_objects(&mut search);
         for found in walrusctl::actions::all() {
+            if cluster.why_no_action(found).is_some() {
+                continue;
+            }
             let kind = if found.action.only_in_a_shell.is_some() { "shell" } else { "action" };
             let goal = || Goal::Do(MenuItem::form(&found.name, &[]));
             search.offer(kind, &format!("{} ", found.name), found.action.title, goal);
         }
-        for view in VIEWS {
+        for view in VIEWS.iter().filter(|view| cluster.has_command(view.start)) {
             search.offer("action", view.start, view.what, || Goal::Type(view.start.to_owned()));
         }
         search.offer("action", "safe to stop?", "the impact of a node", || {

@@ -1,6 +1,7 @@
 //! Decides whether the console may change the cluster. Every change needs a [`Permit`].
 //!
-//! For a production cluster the console starts read-only and can be unlocked for [`UNLOCKED_MS`].
+//! For a production cluster and for a Kafka cluster the console starts read-only, and can be
+//! unlocked for [`UNLOCKED_MS`].
 //! Changes also require that the screen shows current data.
 
 use thiserror::Error;
@@ -60,11 +61,11 @@ pub struct Guard {
 }
 
 impl Guard {
-    /// Locked for a production cluster, unlocked for any other.
+    /// A console that starts locked also locks itself again.
     #[must_use]
-    pub const fn new(is_production: bool) -> Self {
-        let lock = if is_production { Lock::Shut } else { Lock::Open };
-        Self { lock, shuts: is_production }
+    pub const fn new(starts_locked: bool) -> Self {
+        let lock = if starts_locked { Lock::Shut } else { Lock::Open };
+        Self { lock, shuts: starts_locked }
     }
 
     /// Allows changes from `now` on.

@@ -2,7 +2,7 @@
 
 use walrus_admin_api::finding::ObjectKind;
 
-use super::{App, Place, lists::Listing, records::Scope};
+use super::{App, Place, lists::Listing, menu::MenuItem, records::Scope};
 use crate::{input::keymap::Action, screen::Screen};
 
 /// An action, with what it does here.
@@ -58,6 +58,13 @@ impl App {
     /// The keys of the current screen, the most useful first.
     #[must_use]
     pub fn hints(&self) -> Vec<Hint> {
+        let kind = self.kind();
+        let mut hints = self.hints_of_screen();
+        hints.retain(|(action, _)| kind.has_key(*action));
+        hints
+    }
+
+    fn hints_of_screen(&self) -> Vec<Hint> {
         if self.past.is_some() {
             let freeze = (Action::Freeze, if self.is_held() { "play" } else { "pause" });
             return [&[freeze], &IN_PAST[..]].concat();
@@ -77,7 +84,8 @@ impl App {
         }
         hints.push((Action::Do, "actions"));
         hints.extend(self.own_hints());
-        if self.chosen_editable().is_some() {
+        let edit = self.chosen_editable().map(MenuItem::Edit);
+        if edit.is_some_and(|edit| self.kind().adapt(edit).is_ok()) {
             hints.push((Action::Edit, "edit"));
         }
         if self.chosen_object().is_some() && !matches!(self.place(), Place::Why(_)) {

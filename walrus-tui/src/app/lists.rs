@@ -110,7 +110,7 @@ impl Listing {
     #[must_use]
     pub const fn orders(self) -> &'static [&'static str] {
         match self {
-            Self::Topics => &["name", "bytes in", "bytes out", "bytes", "record lag"],
+            Self::Topics => &["name", "bytes in", "bytes out", "bytes", "record lag", "records in"],
             Self::Partitions => &["name", "leader", "segments", "bytes"],
             Self::Nodes => &["number", "leaders", "bytes in", "CPU"],
             Self::Groups => &["name", "record lag", "time lag", "risk"],
@@ -129,6 +129,7 @@ impl Listing {
         let order = match (self, title) {
             (Self::Topics, "OUT/s") => "bytes out",
             (Self::Topics, "READERS") => "record lag",
+            (Self::Topics, "RECORDS/s") => "records in",
             (Self::Topics, "TOPIC") | (Self::Partitions, "TOPIC/P") => "name",
             (Self::Partitions, "LEADER") => "leader",
             (Self::Partitions, "SEGMENTS") => "segments",
@@ -365,6 +366,7 @@ fn topics(model: &Model, filter: &str, order: usize, has_internal: bool) -> Vec<
                 1 => usage::size(status.now.bytes_in).0,
                 2 => usage::size(status.now.bytes_out).0,
                 3 => status.bytes,
+                5 => usage::size(status.now.records_in).0,
                 _ => status.groups.values().map(|lag| lag.lag_records).max().unwrap_or(0),
             }))
         });

@@ -3,6 +3,7 @@
 //! No clock, terminal or socket is used here. [`crate::ui`] draws the state, [`crate::runtime`]
 //! carries out the effects.
 
+pub mod abilities;
 pub mod actions;
 pub mod charts;
 mod chosen;
@@ -40,6 +41,7 @@ use walrus_recording::Record;
 use walrus_types::{TimestampMs, UptimeMs};
 
 use self::{
+    abilities::ClusterKind,
     dialog::Dialog,
     guard::{Guard, Permit, Refused, Shown},
     lists::{Listed, Lists},
@@ -50,7 +52,6 @@ use self::{
 };
 pub use self::{
     message::{Effect, Message},
-    navigation::FINDER_DETAILS,
     typing::Typing,
 };
 pub use crate::place::Place;
@@ -86,8 +87,10 @@ pub enum Overlay {
 pub struct Target {
     /// Name of the context, if one is used.
     pub context: Option<String>,
-    /// The first admin port that the user has named; `None` for a demo or a recording.
+    /// The first address that the user has named; `None` for a demo or a recording.
     pub endpoint: Option<String>,
+    /// What the context says about it. [`App::kind`] also knows that of a recording.
+    pub kind: ClusterKind,
     /// Whether the context is marked as production.
     pub is_production: bool,
     /// Colour of the header.
@@ -102,11 +105,24 @@ impl Target {
     pub fn to(chosen: &Chosen) -> Self {
         Self {
             context: chosen.name.clone(),
-            endpoint: chosen.context.endpoints.first().map(ToString::to_string),
+            endpoint: chosen.context.addresses().first().map(ToString::to_string),
+            kind: ClusterKind::of(&chosen.context),
             is_production: chosen.context.production,
             colour: chosen.context.colour,
             restart_command: chosen.context.restart_command.clone(),
         }
+    }
+
+    /// Whether the console starts read-only.
+    #[must_use]
+    pub const fn starts_locked(&self) -> bool {
+        self.is_production || self.kind.is_kafka()
+    }
+
+    /// The lock that a console of this cluster starts with.
+    #[must_use]
+    pub const fn guard(&self) -> Guard {
+        Guard::new(self.starts_locked())
     }
 }
 
@@ -319,14 +335,18 @@ impl App {
         let shown = Shown {
             is_past: self.past.is_some(),
             is_recording: self.is_replay(),
-            age_ms: self.model.age_ms(self.clock),
+            // The data of a Kafka cluster is current until the next round is due.
+            age_ms: self
+                .model
+                .age_ms(self.clock)
+                .map(|age| age.saturating_sub(self.model.round_ms())),
         };
         self.guard.permit(self.clock, shown)
     }
 
     /// Switches to another cluster and drops all data.
     pub fn set_target(&mut self, target: Target) {
-        self.guard = Guard::new(target.is_production);
+        self.guard = target.guard();
         self.target = target;
         self.model = Model::default();
         self.past = None;
@@ -359,6 +379,10 @@ impl App {
                 return Vec::new();
             }
         }
+        if let Some(why) = self.kind().why_no_key(action) {
+            self.tell(why);
+            return Vec::new();
+        }
         self.fold(action)
             .or_else(|| self.act_on_subject(action))
             .unwrap_or_else(|| self.act(action))
@@ -384,9 +408,7 @@ impl App {
             Action::Filter => self.typing = self.can_filter().then_some(Typing::Filter),
             Action::Command => self.typing = Some(Typing::Command(String::new())),
             Action::Do => self.offer(),
-            Action::Sort => {
-                self.reorder(|listed, orders| listed.order = (listed.order + 1) % orders);
-            }
+            Action::Sort => self.next_order(),
             Action::Reverse => self.reorder(|listed, _| listed.reversed = !listed.reversed),
             Action::Why => return self.explain(),
             Action::Timeline => return self.open_new(Place::timeline(self.subject())),
@@ -469,9 +491,17 @@ impl App {
             || self.records.as_ref().is_some_and(|records| records.open.is_none())
     }
 
-    fn reorder(&mut self, change: impl FnOnce(&mut Listed, usize)) {
+    fn next_order(&mut self) {
+        let kind = self.kind();
+        self.reorder(|listed, orders| {
+            let mut following = (1..=orders.len()).map(|step| (listed.order + step) % orders.len());
+            listed.order = following.find(|order| kind.has_order(orders[*order])).unwrap_or(0);
+        });
+    }
+
+    fn reorder(&mut self, change: impl FnOnce(&mut Listed, &[&str])) {
         if let Some(listing) = self.listing() {
-            change(self.lists.of_mut(listing), listing.orders().len());
+            change(self.lists.of_mut(listing), listing.orders());
             self.relist();
         }
     }

@@ -11,13 +11,12 @@ use super::{
 use crate::{
     model::{Fetched, flow, verdict::verdict},
     place::{Link, Place},
-    screen::{Screen, TABS},
+    screen::Screen,
     source::{DataRequest, Detail, tape::Direction},
 };
 
-/// What the finder searches besides the snapshot.
-pub const FINDER_DETAILS: [Detail; 4] =
-    [Detail::Groups, Detail::Clients, Detail::Definition, Detail::Settings];
+/// The list of brokers asks for this many whether they are safe to stop, and for the selected one.
+const IMPACTS_MAX: usize = 24;
 
 /// The neighbour of an index among `count`, in a circle.
 pub(super) const fn beside(at: usize, count: usize, way: Direction) -> usize {
@@ -56,7 +55,27 @@ impl App {
     /// The detail data that the current screen needs in addition to the snapshot.
     #[must_use]
     pub fn details(&self) -> Vec<Detail> {
-        let detail = match self.place() {
+        let kind = self.kind();
+        let mut details =
+            if kind.is_kafka() { self.kafka_details() } else { self.walrus_details() };
+        if let Some(RowOf::Group(name)) = self.chosen_row() {
+            details.push(Detail::Group(name.clone()));
+        }
+        details.extend(self.charts_detail());
+        let is_finding = matches!(self.typing, Some(Typing::Command(_)));
+        if is_finding || matches!(self.dialog, Some(super::Dialog::Form(_))) {
+            for more in kind.finder_details() {
+                if !details.contains(more) {
+                    details.push(more.clone());
+                }
+            }
+        }
+        details
+    }
+
+    /// The data without which the current screen is empty.
+    fn main_detail(&self) -> Option<Detail> {
+        match self.place() {
             // Leaving the records returns to the partition.
             Place::Partition(name) | Place::Records(name) => Some(Detail::Chain(name.clone())),
             Place::Group(name) => Some(Detail::Group(name.clone())),
@@ -85,11 +104,11 @@ impl App {
             Place::Screen(Screen::Playbooks) => Some(Detail::Playbooks),
             Place::Screen(Screen::Security) => Some(Detail::Users),
             Place::Screen(_) => None,
-        };
-        let mut details = Vec::from_iter(detail.clone());
-        if let Some(RowOf::Group(name)) = self.chosen_row() {
-            details.push(Detail::Group(name.clone()));
         }
+    }
+
+    fn walrus_details(&self) -> Vec<Detail> {
+        let mut details = Vec::from_iter(self.main_detail());
         if let Place::Partition(name) = self.place() {
             details.push(Detail::Topic(name.topic.clone()));
         }
@@ -102,12 +121,32 @@ impl App {
         if *self.place() == Place::Screen(Screen::Overview) {
             details.push(Detail::Journeys);
         }
-        details.extend(self.charts_detail());
-        let is_finding = matches!(self.typing, Some(Typing::Command(_)));
-        if is_finding || matches!(self.dialog, Some(super::Dialog::Form(_))) {
-            details.extend(FINDER_DETAILS.into_iter().filter(|more| Some(more) != detail.as_ref()));
-        }
         details
+    }
+
+    fn kafka_details(&self) -> Vec<Detail> {
+        match self.place() {
+            _ if self.why_hidden().is_some() => Vec::new(),
+            Place::Screen(Screen::Overview) => {
+                vec![Detail::Topics, Detail::Groups, Detail::Timeline(None)]
+            }
+            Place::Screen(Screen::Nodes) => {
+                let brokers = self.model.observed().into_iter().flat_map(|all| &all.brokers);
+                let mut details = Vec::new();
+                for broker in brokers.filter(|broker| broker.is_listed) {
+                    if details.len() < IMPACTS_MAX
+                        || self.chosen_row() == Some(&RowOf::Node(broker.node))
+                    {
+                        details.push(Detail::Impact(broker.node));
+                    }
+                }
+                details
+            }
+            Place::Partition(name) | Place::Records(name) => {
+                vec![Detail::Topic(name.topic.clone())]
+            }
+            _ => Vec::from_iter(self.main_detail()),
+        }
     }
 
     /// The request for the data of the current screen.
@@ -165,7 +204,8 @@ impl App {
     }
 
     pub(super) fn go_to_tab(&mut self, way: Direction) -> Vec<Effect> {
-        self.go(TABS[beside(self.screen().tab(), TABS.len(), way)].screens[0])
+        let (tabs, current) = self.tabs();
+        self.go(tabs[beside(current, tabs.len(), way)].screens[0])
     }
 
     pub(super) fn go_within_tab(&mut self, way: Direction) -> Vec<Effect> {
@@ -175,7 +215,8 @@ impl App {
         if let Some(effects) = self.go_to_topic_tab(way) {
             return effects;
         }
-        let screens = TABS[self.screen().tab()].screens;
+        let (tabs, current) = self.tabs();
+        let screens = tabs[current].screens;
         if screens.len() == 1 {
             return self.go_to_tab(way);
         }
@@ -185,6 +226,9 @@ impl App {
 
     /// Shows the place of a link above the screen that lists it, and selects its row.
     pub fn follow(&mut self, link: &Link) -> Vec<Effect> {
+        if self.refuses(&link.place) {
+            return Vec::new();
+        }
         let effects = self.go(link.place.screen());
         match &link.place {
             Place::Screen(screen) => {
@@ -294,7 +338,7 @@ impl App {
 
     /// Opens a screen, or returns to it if it is on the path.
     pub(super) fn open_new(&mut self, place: Place) -> Vec<Effect> {
-        if *self.place() == place {
+        if *self.place() == place || self.refuses(&place) {
             return Vec::new();
         }
         self.places
@@ -309,7 +353,7 @@ impl App {
         self.model.group = None;
         self.model.topic = None;
         self.model.why = None;
-        self.model.impact = None;
+        self.model.impacts.clear();
         self.model.trace = None;
         self.places.push(place);
         self.look_up();

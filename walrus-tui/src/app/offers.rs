@@ -35,6 +35,8 @@ impl App {
         items.extend(self.of_selection());
         items.extend(self.of_screen());
         items.extend(self.chosen_editable().map(MenuItem::Edit));
+        let kind = self.kind();
+        items.retain(|item| kind.why_not_offered(item).is_none());
         items
     }
 

@@ -40,7 +40,7 @@ impl App {
 
     /// Shows the neighbour of the current tab; `None` if no topic is open.
     pub(super) fn go_to_topic_tab(&mut self, way: Direction) -> Option<Vec<Effect>> {
-        let tabs = Place::topic_tabs(self.place().topic_of_tab()?);
+        let tabs = self.kind().topic_tabs(self.place().topic_of_tab()?);
         let at = tabs.iter().position(|(_, tab)| tab == self.place())?;
         let (_, tab) = &tabs[super::navigation::beside(at, tabs.len(), way)];
         Some(self.show_tab(tab.clone()))

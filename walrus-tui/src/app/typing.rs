@@ -11,6 +11,7 @@ use super::{
     menu::MenuItem,
     usage::Verb,
 };
+use crate::input::keymap::Action;
 
 /// Maximum length of the text.
 const TYPED_MAX: usize = 250;
@@ -185,6 +186,10 @@ impl App {
             }
             Goal::Do(item) => self.begin(item),
             Goal::Open(link) => self.follow(&link),
+            Goal::Bundle(_) if let Some(why) = self.kind().why_no_key(Action::Bundle) => {
+                self.tell(why);
+                Vec::new()
+            }
             Goal::Bundle(file) => vec![Effect::Bundle(file)],
             Goal::Type(start) => {
                 self.typing = Some(Typing::Command(start));

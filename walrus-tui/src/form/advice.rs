@@ -111,7 +111,10 @@ pub fn names(model: &Model, field: &Field) -> Vec<Choice> {
             let dynamic = settings(model).iter().filter(|setting| setting.is_dynamic);
             plain(dynamic.map(|setting| &setting.key).collect::<BTreeSet<_>>())
         }
-        (_, Some(Names::Config(_))) => plain(topic::ENTRIES.iter().map(|entry| entry.name)),
+        (_, Some(Names::Config(_))) => {
+            let names = topic::ENTRIES.iter().map(|entry| entry.name);
+            plain(names.filter(|name| model.observed().is_none() || !name.starts_with("walrus.")))
+        }
         _ => Vec::new(),
     }
 }
@@ -190,6 +193,10 @@ pub fn meaning(row: &Row) -> Option<&'static str> {
 
 fn config(model: &Model, form: &Form, name: &str) -> Option<String> {
     let entry = topic::entry(name)?;
+    // The defaults below are those of Walrus.
+    if model.observed().is_some() {
+        return None;
+    }
     let is_new = form.action.name == "topic create";
     if !is_new {
         let defined = model.defined()?.topics.get(form.value("topic")?)?;

@@ -89,6 +89,10 @@ impl From<Event> for Change {
 /// The differences between two snapshots. If the node sends events (`tells`), only differences that
 /// are not in the metadata, because events cover the rest.
 pub(super) fn between(before: &Snapshot, now: &Snapshot, tells: bool) -> Vec<Event> {
+    // These rules speak of segments and leases. The observer keeps the timeline of its cluster.
+    if now.observed.is_some() {
+        return Vec::new();
+    }
     let mut events = if tells { Vec::new() } else { changes::between(before, now) };
     events.extend(changes::witnessed(before, now));
     events

@@ -16,6 +16,8 @@ pub enum Origin {
     NodeSetting,
     /// A setting or the default. The settings, which would decide it, are not loaded.
     Inherited,
+    /// Not set for the topic of a Kafka cluster.
+    Broker,
     Default,
 }
 
@@ -27,6 +29,7 @@ impl Origin {
             Self::ClusterSetting => "cluster setting",
             Self::NodeSetting => "node setting",
             Self::Inherited => "setting or default",
+            Self::Broker => "broker or default",
             Self::Default => "default",
         }
     }
@@ -67,7 +70,8 @@ impl Model {
         let configs = read.known().cloned().or_else(|| self.own_configs(&read.of));
         let mut all = Vec::new();
         for Config { name, value, is_set } in configs.unwrap_or_default() {
-            let entry = topic::entry(&name);
+            // The meanings and the limits in this table are those of Walrus.
+            let entry = topic::entry(&name).filter(|_| self.observed().is_none());
             let origin = if is_set { Origin::Topic } else { self.inherited_from(entry) };
             all.push(TopicConfig { name, value, origin, entry });
         }
@@ -79,6 +83,9 @@ impl Model {
     #[must_use]
     pub fn own_configs(&self, topic: &str) -> Option<Vec<Config>> {
         let status = Fetched::about(self.topic.as_ref(), &topic.to_owned())?;
+        if status.unmeasured.as_ref().is_some_and(|unmeasured| unmeasured.configs.is_some()) {
+            return None;
+        }
         let config = |(name, value): (&String, &String)| Config {
             name: name.clone(),
             value: Some(value.clone()),
@@ -88,6 +95,9 @@ impl Model {
     }
 
     fn inherited_from(&self, entry: Option<&Entry>) -> Origin {
+        if self.observed().is_some() {
+            return Origin::Broker;
+        }
         let Some(entry) = entry else { return Origin::Inherited };
         let Some(key) = entry.setting else { return Origin::Default };
         let settings = self.settings.as_ref().and_then(Fetched::known);

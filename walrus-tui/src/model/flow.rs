@@ -10,6 +10,15 @@ use super::{Fetched, Model};
 /// More topics than the largest terminal has room for.
 pub const TOPICS_MAX: usize = 24;
 
+/// How busy a topic is: in bytes per second, or in records where Kafka reports no bytes.
+#[must_use]
+pub fn load(topic: &TopicStatus) -> f64 {
+    match topic.unmeasured {
+        Some(_) => topic.now.records_in,
+        None => topic.now.bytes_in + topic.now.bytes_out,
+    }
+}
+
 /// The topics that are in trouble or have a group in trouble, and then the busiest.
 #[must_use]
 pub fn topics(model: &Model) -> Vec<&TopicStatus> {
@@ -23,8 +32,8 @@ pub fn topics(model: &Model) -> Vec<&TopicStatus> {
         let of_groups = topic.groups.keys().filter_map(|name| severity(ObjectKind::Group, name));
         let trouble = severity(ObjectKind::Topic, &topic.topic).max(of_groups.max());
         // Only a doubled rate changes the order, so that the rows do not swap every second.
-        let bytes = walrus_admin_api::usage::size(topic.now.bytes_in + topic.now.bytes_out).0;
-        ranked.push((Reverse((trouble, topic.now.errors() > 0.0, bytes.checked_ilog2())), number));
+        let load = walrus_admin_api::usage::size(load(topic)).0;
+        ranked.push((Reverse((trouble, topic.now.errors() > 0.0, load.checked_ilog2())), number));
     }
     if ranked.len() > TOPICS_MAX {
         ranked.select_nth_unstable(TOPICS_MAX);

@@ -16,9 +16,13 @@ pub mod settings;
 pub mod terms;
 pub mod trends;
 pub mod troubles;
+pub mod unread;
 pub mod verdict;
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 use walrus_admin_api::{
     Endpoint,
@@ -30,6 +34,7 @@ use walrus_admin_api::{
     group::{GroupList, GroupStatus},
     impact::NodeImpact,
     instance::InstanceList,
+    observed::Observed,
     partition::Chain,
     playbook::{PlaybookList, PlaybookRun},
     rejection::RejectionList,
@@ -173,8 +178,8 @@ pub struct Model {
     pub definition: Option<Fetched<(), Definition>>,
     pub settings: Option<Fetched<(), SettingList>>,
     pub rejections: Option<Fetched<(), RejectionList>>,
-    /// What would happen without the node that the screen asks about.
-    pub impact: Option<Fetched<NodeId, NodeImpact>>,
+    /// What would happen without each node that the screen asks about.
+    pub impacts: BTreeMap<NodeId, Fetched<NodeId, NodeImpact>>,
     /// The open timeline: that of an object, or of the cluster.
     pub timeline: Option<Fetched<Option<Object>, Timeline>>,
     /// The instances of an object, or all that are connected.
@@ -220,7 +225,7 @@ impl Default for Model {
             definition: None,
             settings: None,
             rejections: None,
-            impact: None,
+            impacts: BTreeMap::new(),
             timeline: None,
             instances: None,
             journeys: None,
@@ -261,7 +266,12 @@ impl Model {
             Update::Group { name, group } => Fetched::take(&mut self.group, name, group, now),
             Update::Topic(name, topic) => Fetched::take(&mut self.topic, name, topic, now),
             Update::Why(object, why) => Fetched::take(&mut self.why, object, why, now),
-            Update::Impact(node, impact) => Fetched::take(&mut self.impact, node, impact, now),
+            Update::Impact(node, impact) => {
+                self.impacts.retain(|node, _| wanted.contains(&Detail::Impact(*node)));
+                let mut slot = self.impacts.remove(&node);
+                Fetched::take(&mut slot, node, impact, now);
+                self.impacts.extend(slot.map(|fetched| (node, fetched)));
+            }
             Update::Timeline(of, lines) => Fetched::take(&mut self.timeline, of, lines, now),
             Update::Instances(of, list) => Fetched::take(&mut self.instances, of, list, now),
             Update::Followed(record, way) => Fetched::take(&mut self.followed, record, way, now),
@@ -294,7 +304,7 @@ impl Model {
             Detail::Definition => self.definition.as_ref()?.response(&()),
             Detail::Settings => self.settings.as_ref()?.response(&()),
             Detail::Rejections => self.rejections.as_ref()?.response(&()),
-            Detail::Impact(node) => self.impact.as_ref()?.response(node),
+            Detail::Impact(node) => self.impacts.get(node)?.response(node),
             Detail::Timeline(of) => self.timeline.as_ref()?.response(of),
             Detail::Instances(of) => self.instances.as_ref()?.response(of),
             Detail::Journeys => self.journeys.as_ref()?.response(&()),
@@ -356,7 +366,7 @@ impl Model {
         self.definition = None;
         self.settings = None;
         self.rejections = None;
-        self.impact = None;
+        self.impacts.clear();
         self.timeline = None;
         self.instances = None;
         self.journeys = None;
@@ -442,7 +452,26 @@ impl Model {
 
     /// The age from which on a snapshot is stale. A node records fewer than it streams.
     pub fn stale_ms(&self) -> u64 {
-        STALE_MS.saturating_add(self.seen().and_then(|seen| seen.every_ms).unwrap_or(0))
+        let recorded_ms = self.seen().and_then(|seen| seen.every_ms).unwrap_or(0);
+        STALE_MS.saturating_add(recorded_ms.max(self.round_ms()))
+    }
+
+    /// The time between two rounds of requests to a Kafka cluster; 0 for a Walrus cluster.
+    #[must_use]
+    pub fn round_ms(&self) -> u64 {
+        self.observed().map_or(0, |observed| observed.every_ms)
+    }
+
+    /// Set if the latest snapshot is that of a Kafka cluster.
+    #[must_use]
+    pub fn observed(&self) -> Option<&Observed> {
+        self.seen()?.observed.as_ref()
+    }
+
+    /// What would happen without a node. An answer that could not be updated may be wrong now.
+    #[must_use]
+    pub fn impact_of(&self, node: NodeId) -> Option<&NodeImpact> {
+        self.impacts.get(&node).filter(|fetched| fetched.failed.is_none())?.known()
     }
 
     /// The size and rates of a topic, if they were loaded.
@@ -465,7 +494,7 @@ impl Model {
 
     /// Whether leaders and states are unknown, because the node that responds has lost the quorum.
     pub fn lacks_quorum(&self) -> bool {
-        self.seen().is_some_and(|seen| seen.group.silent_ms.is_some())
+        self.seen().is_some_and(|seen| seen.observed.is_none() && seen.group.silent_ms.is_some())
     }
 }
 

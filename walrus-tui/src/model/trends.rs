@@ -8,13 +8,13 @@ use std::{
 };
 
 use walrus_admin_api::{
-    connection::ClientList, group::GroupSummary, snapshot::Snapshot, topic::TopicStatus,
-    usage::Flow,
+    connection::ClientList, group::GroupSummary, observed::Fact, snapshot::Snapshot,
+    topic::TopicStatus, usage::Flow,
 };
 use walrus_recording::data::Update;
-use walrus_types::{NodeId, TimestampMs};
+use walrus_types::{NodeId, TimestampMs, internal_topics::is_internal};
 
-use super::rates::Rates;
+use super::{flow, rates::Rates};
 
 /// The points of one series. At one per second that is ten minutes.
 const POINTS_MAX: usize = 600;
@@ -42,6 +42,10 @@ pub enum Measure {
     Fetch(NodeId),
     /// The records that a group has not read.
     Lag(String),
+    /// The same of the group that has most.
+    LargestLag,
+    /// Records per second into a topic of a Kafka cluster; `None` for all but the internal ones.
+    Appends(Option<String>),
 }
 
 /// Whose traffic it is.
@@ -132,9 +136,22 @@ impl Trends {
     /// Takes the figures of detail data that has any.
     pub(super) fn take_detail(&mut self, update: &Update, at: TimestampMs) {
         match update {
-            Update::Topics(Ok(list)) => self.take_topics(&list.items, at),
+            Update::Topics(Ok(list)) => {
+                self.take_topics(&list.items, at);
+                if list.items.iter().any(|topic| topic.unmeasured.is_some()) {
+                    let topics = list.items.iter().filter(|topic| !is_internal(&topic.topic));
+                    self.push(Measure::Appends(None), at, topics.map(appends).sum());
+                }
+            }
             Update::Topic(_, Ok(topic)) => self.take_topics(slice::from_ref(topic), at),
-            Update::Groups(Ok(list)) => self.take_groups(&list.items, at),
+            Update::Groups(Ok(list)) => {
+                self.take_groups(&list.items, at);
+                self.push(
+                    Measure::LargestLag,
+                    at,
+                    list.items.iter().filter_map(lag).reduce(f64::max),
+                );
+            }
             Update::Group { group: Ok(status), .. } => {
                 self.take_groups(slice::from_ref(&status.group), at);
             }
@@ -144,7 +161,11 @@ impl Trends {
     }
 
     fn take_topics(&mut self, topics: &[TopicStatus], at: TimestampMs) {
-        for topic in busiest(topics, |topic| topic.now.bytes_in + topic.now.bytes_out) {
+        for topic in busiest(topics, flow::load) {
+            if topic.unmeasured.is_some() {
+                self.push(Measure::Appends(Some(topic.topic.clone())), at, appends(topic));
+                continue;
+            }
             let flow = (topic.known > 0).then_some(topic.now);
             self.push_flow(Of::Topic(topic.topic.clone()), at, flow);
         }
@@ -152,8 +173,7 @@ impl Trends {
 
     fn take_groups(&mut self, groups: &[GroupSummary], at: TimestampMs) {
         for group in busiest(groups, |group| group.lag_records as f64) {
-            let lag = (group.unknown == 0).then_some(group.lag_records as f64);
-            self.push(Measure::Lag(group.group.clone()), at, lag);
+            self.push(Measure::Lag(group.group.clone()), at, lag(group));
         }
     }
 
@@ -200,6 +220,17 @@ impl Trends {
             self.0.remove(&measure);
         }
     }
+}
+
+/// The records per second into an observed topic, if all its partitions were measured.
+fn appends(topic: &TopicStatus) -> Option<f64> {
+    let is_measured = topic.unmeasured.as_ref()?.rate.is_none();
+    (is_measured && topic.known == topic.partitions).then_some(topic.now.records_in)
+}
+
+/// The lag of a group in records, if all of it is known.
+fn lag(group: &GroupSummary) -> Option<f64> {
+    (group.unknown == 0 && group.gap(Fact::Commits).is_none()).then_some(group.lag_records as f64)
 }
 
 /// The [`FOLLOWED_MAX`] items with the greatest load.

@@ -41,7 +41,14 @@ pub struct Verdict {
     troubles: usize,
 }
 
+const UNKNOWN: &str = "UNKNOWN";
+
 impl Verdict {
+    /// Whether it rests on current data.
+    pub fn is_known(&self) -> bool {
+        self.word != UNKNOWN
+    }
+
     /// One or two words for a header. They say OK only if no client is in trouble either.
     pub fn headline(&self) -> String {
         if self.is_healthy && self.troubles > 0 {
@@ -73,17 +80,23 @@ pub const fn level(severity: Severity) -> Level {
 pub fn verdict(model: &Model, now: UptimeMs) -> Verdict {
     let unknown = |level, text: String| Verdict {
         level,
-        word: "UNKNOWN".to_owned(),
+        word: UNKNOWN.to_owned(),
         is_healthy: false,
         facts: vec![Fact { level, text, finding: None }],
         troubles: 0,
     };
     let snapshot = match (&model.link, model.seen()) {
+        (Link::Lost { why, .. }, Some(Snapshot { observed: Some(_), .. })) => {
+            return unknown(Level::Error, format!("the brokers cannot be asked: {why}"));
+        }
         (Link::Lost { why, .. }, _) => {
             return unknown(Level::Error, format!("no node responds: {why}"));
         }
         (_, None) => return unknown(Level::Warn, "no response yet".to_owned()),
         _ if model.is_stale(now) => return unknown(Level::Warn, "the data is stale".to_owned()),
+        (_, Some(Snapshot { observed: Some(_), health: None, .. })) => {
+            return unknown(Level::Warn, "the first round of requests is under way".to_owned());
+        }
         (_, Some(snapshot)) => snapshot,
     };
     let health =
@@ -96,11 +109,11 @@ pub fn verdict(model: &Model, now: UptimeMs) -> Verdict {
     let mut facts: Vec<Fact> = health.findings.iter().map(fact).collect();
     let level = facts.iter().map(|fact| fact.level).max().unwrap_or(Level::Info);
     if facts.is_empty() {
-        facts.push(Fact {
-            level,
-            text: "all nodes run, all partitions have leaders and replicas".to_owned(),
-            finding: None,
-        });
+        let text = match snapshot.observed {
+            Some(_) => "all brokers run, all visible partitions have leaders and are in sync",
+            None => "all nodes run, all partitions have leaders and replicas",
+        };
+        facts.push(Fact { level, text: text.to_owned(), finding: None });
     }
     facts.extend(health.troubles.iter().map(fact));
     // A note is among the troubles only if somebody waits or falls behind, which is never green.

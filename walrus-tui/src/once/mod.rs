@@ -89,6 +89,9 @@ pub fn text(buffer: &Buffer) -> String {
 pub fn json(app: &App) -> serde_json::Value {
     let model = &app.model;
     let json = match app.place() {
+        Place::Partition(_) if app.kind().is_kafka() => {
+            serde_json::to_value(model.topic.as_ref().and_then(Fetched::known))
+        }
         Place::Partition(_) => serde_json::to_value(model.chain.as_ref().and_then(Fetched::known)),
         Place::Group(_) => serde_json::to_value(model.group.as_ref().and_then(Fetched::known)),
         Place::Records(_) => return records(app),
@@ -98,7 +101,7 @@ pub fn json(app: &App) -> serde_json::Value {
             serde_json::to_value(model.topic.as_ref().and_then(Fetched::known))
         }
         Place::Why(_) => serde_json::to_value(model.why.as_ref().and_then(Fetched::known)),
-        Place::Impact(_) => serde_json::to_value(model.impact.as_ref().and_then(Fetched::known)),
+        Place::Impact(node) => serde_json::to_value(model.impact_of(*node)),
         Place::Timeline(_) | Place::Moment(_) | Place::Screen(Screen::Timeline) => {
             serde_json::to_value(app.timeline())
         }
@@ -181,11 +184,18 @@ fn changed(change: &Change) -> serde_json::Value {
 }
 
 /// Why the data of the current screen is missing.
-fn failed(app: &App) -> Option<&str> {
+fn failed(app: &App) -> Option<String> {
+    if let Some(why) = app.why_hidden().or_else(|| app.why_unread().map(str::to_owned)) {
+        return Some(why);
+    }
+    // The list of brokers is useful without knowing which are safe to stop.
+    if app.kind().is_kafka() && *app.place() == Place::Screen(Screen::Nodes) {
+        return None;
+    }
     // The first detail is that of the screen, and the others are for its preview. The screens that
     // use the figures of all topics are useful without them, and old nodes have none.
     let needed = app.details().into_iter().next().filter(|detail| *detail != Detail::Topics)?;
-    app.model.response(&needed)?.failed
+    app.model.response(&needed)?.failed.map(str::to_owned)
 }
 
 /// Waits until the data of the current screen has arrived.
@@ -221,10 +231,13 @@ pub fn fill(app: &mut App, running: &Running, patience: Duration) -> Result<(), 
         let now = UptimeMs(u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX));
         app.update(Message::Update(told), now);
         if let Some(why) = failed(app) {
-            return Err(OnceError::Missing(why.to_owned()));
+            return Err(OnceError::Missing(why));
         }
         let has_details = app.details().iter().all(|detail| app.model.response(detail).is_some());
         let is_whole = match app.place() {
+            _ if app.kind().is_kafka() => {
+                app.model.seen().is_some_and(|seen| seen.health.is_some())
+            }
             Place::Screen(Screen::Events) => events > 0,
             // Rates need two snapshots.
             Place::Screen(
@@ -270,7 +283,7 @@ pub fn play(
         }
     }
     if let Some(why) = failed(app) {
-        return Err(OnceError::Missing(why.to_owned()));
+        return Err(OnceError::Missing(why));
     }
     Ok(())
 }
@@ -323,7 +336,7 @@ pub fn at<R: std::io::Read>(
     read(app, recording);
     app.show_at(time)?;
     match failed(app) {
-        Some(why) => Err(OnceError::Missing(why.to_owned())),
+        Some(why) => Err(OnceError::Missing(why)),
         None => Ok(()),
     }
 }

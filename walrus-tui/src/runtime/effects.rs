@@ -13,7 +13,7 @@ use std::{
 use rustix::process::{Signal, getpid, kill_process};
 use tokio::sync::{oneshot, watch};
 use walrus_admin_api::{Endpoint, finding::count};
-use walrus_admin_client::{CredentialsError, context::NoContext};
+use walrus_admin_client::context::NoContext;
 use walrus_types::UptimeMs;
 
 use super::{
@@ -25,7 +25,11 @@ use crate::{
     draft::Draft,
     format::{export::Export, text},
     once::{self, svg},
-    source::{self, ClusterAccess, DataRequest, Running, latest::Reading, live::Cluster},
+    source::{
+        self, ClusterAccess, DataRequest, Running,
+        latest::Reading,
+        live::{Cluster, LoginError},
+    },
 };
 
 /// Maximum length of a text for OSC 52. Most terminals ignore longer sequences.
@@ -37,7 +41,7 @@ enum SwitchError {
     #[error(transparent)]
     Context(#[from] NoContext),
     #[error(transparent)]
-    Credentials(#[from] CredentialsError),
+    Login(#[from] LoginError),
     #[error("cannot start a thread: {0}")]
     Thread(#[from] io::Error),
 }

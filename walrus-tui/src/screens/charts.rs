@@ -49,6 +49,23 @@ pub(super) fn traffic(app: &App, of: Of, rank: u8) -> Vec<Panel<'_>> {
     ]
 }
 
+/// The records per second into a topic of a Kafka cluster.
+pub(super) fn of_observed_topic<'a>(app: &'a App, topic: &str, rank: u8) -> Vec<Panel<'a>> {
+    vec![single(app, "Records in", Measure::Appends(Some(topic.to_owned()))).rank(rank)]
+}
+
+/// The records per second into a Kafka cluster, and the lag of the group that is furthest behind.
+pub(super) fn of_observed_cluster(app: &App, rank: u8) -> Vec<Panel<'_>> {
+    let whole = |title, measure| chart(app, title, vec![(Cell::new("", Tone::Amount), measure)]);
+    ranked(
+        vec![
+            whole("Records in", Measure::Appends(None)),
+            whole("Largest lag", Measure::LargestLag),
+        ],
+        rank,
+    )
+}
+
 /// The lag in records, and over a long range also in time.
 pub(super) fn of_group<'a>(app: &'a App, group: &str, rank: u8) -> Vec<Panel<'a>> {
     let recent = || vec![single(app, "Lag in records", Measure::Lag(group.to_owned()))];
@@ -78,7 +95,8 @@ fn single<'a>(app: &'a App, title: &str, measure: Measure) -> Panel<'a> {
 fn chart<'a>(app: &'a App, title: &str, measures: Vec<(Cell, Measure)>) -> Panel<'a> {
     let (combine, unit) = match measures.first() {
         Some((_, Measure::Produce(_) | Measure::Fetch(_))) => (Combine::Worst, Unit::Micros),
-        Some((_, Measure::Lag(_))) => (Combine::Sum, Unit::Records),
+        Some((_, Measure::Lag(_) | Measure::LargestLag)) => (Combine::Sum, Unit::Records),
+        Some((_, Measure::Appends(_))) => (Combine::Sum, Unit::RecordsPerSecond),
         _ => (Combine::Sum, Unit::BytesPerSecond),
     };
     let of = owner(app, measures.first().map(|(_, measure)| measure));

@@ -45,7 +45,7 @@ pub(super) fn page<'a>(app: &'a App, topic: &str) -> Page<'a> {
         true => format!("the configs could not be updated: {why}"),
         false => format!("only what is set for the topic is shown: {why}"),
     }));
-    let chosen = app.chosen_topic_config().map(|config| details(&config));
+    let chosen = app.chosen_topic_config().map(|config| details(app, &config));
     [list].into_iter().chain(chosen).map(Block::from).collect()
 }
 
@@ -80,7 +80,7 @@ fn meaning(config: &TopicConfig) -> &'static str {
         .map_or("This console is older than the node, and has no description.", |entry| entry.doc)
 }
 
-fn details<'a>(config: &TopicConfig) -> Panel<'a> {
+fn details<'a>(app: &App, config: &TopicConfig) -> Panel<'a> {
     let mut shown = value(config);
     if let Some(stored) = &config.value
         && !stored.is_empty()
@@ -88,7 +88,10 @@ fn details<'a>(config: &TopicConfig) -> Panel<'a> {
     {
         shown.text += &format!(" ({stored})");
     }
-    let mut lines = vec![Line::fact("value", shown), Line::fact("meaning", meaning(config))];
+    let mut lines = vec![Line::fact("value", shown)];
+    if !app.kind().is_kafka() {
+        lines.push(Line::fact("meaning", meaning(config)));
+    }
     if let Some(entry) = config.entry {
         let valid = if entry.is_read_only() { "only this".into() } else { entry.values.expected() };
         lines.push(Line::fact("valid", valid));

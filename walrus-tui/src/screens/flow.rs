@@ -89,7 +89,7 @@ fn producers(app: &App, topic: &TopicStatus) -> Vec<Cell> {
 }
 
 /// The groups, the troubled ones and those with most lag first. Without groups, the consumers.
-fn readers(app: &App, topic: &TopicStatus) -> Vec<Reader> {
+pub(super) fn readers(app: &App, topic: &TopicStatus) -> Vec<Reader> {
     let mut groups = Vec::from_iter(&topic.groups);
     groups.sort_by_key(|(_, lag)| Reverse(lag.lag_records.checked_ilog10()));
     let group = |(name, behind): (&String, &TopicLag)| {

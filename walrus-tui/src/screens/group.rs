@@ -3,9 +3,10 @@
 use walrus_admin_api::{
     finding::{FindingCode, ObjectKind, count, lasting},
     group::{GroupMember, GroupStatus, GroupSummary, PartitionLag, ReadState},
+    observed::{Fact, NO_GENERATION},
 };
 
-use super::{charts, green, groups::loss, objects, panels};
+use super::{charts, green, groups::loss, kafka::unknown_because, objects, panels};
 use crate::{
     app::App,
     format::text,
@@ -56,8 +57,11 @@ pub(super) fn page<'a>(app: &'a App, name: &str) -> Page<'a> {
     if let Some(cause) = &status.group.cause {
         page.push(Panel::new("Why", vec![super::groups::cause(&status.group, cause)]).into());
     }
-    let table = partitions(app, status).selecting(Window::at(app.link));
-    page.push(panels::loaded(app, &detail, Panel::new(title(status), table)).into());
+    let lags = match status.group.gap(Fact::Commits) {
+        Some(why) => Panel::new(format!("{name}  lag"), vec![Line::sentence(unknown_because(why))]),
+        None => Panel::new(title(status), partitions(app, status).selecting(Window::at(app.link))),
+    };
+    page.push(panels::loaded(app, &detail, lags).into());
     let queue = status.items.get(app.link).map(|lag| status.queue_lines(lag)).unwrap_or_default();
     if !queue.is_empty() {
         page.push(
@@ -66,7 +70,10 @@ pub(super) fn page<'a>(app: &'a App, name: &str) -> Page<'a> {
     }
     let members = &status.member_list;
     let table = Table::new(MEMBERS, members.len(), move |at| member(app, &members[at]));
-    let members = Panel::new(count(members.len(), "member"), table.or("the group has no members"));
+    let members = match status.group.gap(Fact::Members) {
+        Some(why) => Panel::new("Members", vec![Line::sentence(unknown_because(why))]),
+        None => Panel::new(count(members.len(), "member"), table.or("the group has no members")),
+    };
     page.push(Block::Beside { main: vec![members.rank(1)], side: charts::of_group(app, name, 2) });
     page
 }
@@ -80,13 +87,15 @@ pub(super) fn partitions<'a>(app: &'a App, status: &'a GroupStatus) -> Table<'a>
     {
         risk.width = "! in 1 h 20 min deleted unread (retention.ms)".len();
     }
-    table
+    table.without(app.kind().hidden_columns())
 }
 
 fn member(app: &App, member: &GroupMember) -> Vec<Cell> {
+    let mut client = objects::name(app, ObjectKind::Client, &member.client_id);
+    client.link.take_if(|link| !app.kind().shows(&link.place));
     vec![
         member.member.as_str().into(),
-        objects::name(app, ObjectKind::Client, &member.client_id),
+        client,
         member.client_host.as_str().into(),
         member.partitions.to_string().into(),
         member.instance.clone().into(),
@@ -99,13 +108,16 @@ fn title(status: &GroupStatus) -> String {
         0 => String::new(),
         unknown => format!(", lag of {} unknown", count(unknown, "partition")),
     };
+    let generation = match status.generation {
+        NO_GENERATION if status.watched_ms.is_some() => String::new(),
+        generation => format!(", generation {generation}"),
+    };
     format!(
-        "{}  lag {} and {}{unknown}; {}, generation {}, coordinator {}",
+        "{}  lag {} and {}{unknown}; {}{generation}, coordinator {}",
         group.group,
         count(text::amount(group.lag_records), "record"),
-        text::span(group.lag_ms),
+        group.behind(text::span),
         group.state,
-        status.generation,
         group.coordinator,
     )
 }
@@ -149,7 +161,7 @@ fn partition(app: &App, lag: &PartitionLag, group: &GroupSummary) -> Vec<Cell> {
         lag.end.map(|at| text::whole(at.0)).into(),
         lag.lag_records.map(text::amount).into(),
         lag.lag_bytes.map(text::size).into(),
-        lag.lag_ms.map(text::span).into(),
+        lag.behind(text::span).into(),
         lag.reads_per_s.map(text::count).into(),
         lag.appends_per_s.map(text::count).into(),
         lag.member.clone().into(),

@@ -1,17 +1,20 @@
 //! The groups screen: lag in records, bytes and time, and records that retention deletes unread.
 
+use std::cmp::Reverse;
+
 use walrus_admin_api::{
     finding::{Finding, ObjectKind, count, lasting},
     group::{GroupSummary, Risk},
+    observed::Fact,
 };
 
-use super::{charts, green, objects, panels};
+use super::{charts, green, kafka::unknown_because, objects, panels};
 use crate::{
     app::{App, lists::Listing},
     format::text,
     model::change::Level,
     source::Detail,
-    view::{Block, Cell, Column, Line, Page, Panel, Tone, numbers, rest, words},
+    view::{Block, Cell, Column, Line, Page, Panel, Table, Tone, numbers, rest, words},
 };
 
 const COLUMNS: &[Column] = &[
@@ -28,6 +31,9 @@ const COLUMNS: &[Column] = &[
     rest("RISK", 32, 0),
 ];
 
+/// The groups that the overview of a Kafka cluster lists.
+const FURTHEST_MAX: usize = 12;
+
 pub(super) fn page(app: &App) -> Page<'_> {
     let Some(groups) = app.model.group_list() else {
         return vec![panels::waiting(app, &Detail::Groups, "Groups").into()];
@@ -36,6 +42,7 @@ pub(super) fn page(app: &App) -> Page<'_> {
         Some(cells(app, groups.items.get(at)?))
     });
     list.notes.extend(panels::missing("groups", &groups.missing));
+    list.notes.extend(missing_note(app));
     if groups.next.is_some() {
         list.notes.push(format!("only the first {} are listed", groups.items.len()));
     }
@@ -53,17 +60,44 @@ pub(super) fn page(app: &App) -> Page<'_> {
     page
 }
 
+/// The groups in trouble and those with most lag, for the overview.
+pub(super) fn furthest_behind(app: &App) -> Panel<'_> {
+    let Some(list) = app.model.group_list() else {
+        return panels::waiting(app, &Detail::Groups, "Groups");
+    };
+    let mut groups = Vec::from_iter(&list.items);
+    groups.sort_by_cached_key(|group| {
+        let severity = worst(app, group).map(|finding| finding.severity);
+        // Only a lag of another magnitude changes the order, so that the rows do not swap all the time.
+        Reverse((severity, group.lag_records.checked_ilog10()))
+    });
+    groups.truncate(FURTHEST_MAX);
+    let mut title = count(list.items.len(), "group");
+    if list.items.len() > groups.len() {
+        title += &format!(": the {} furthest behind", groups.len());
+    }
+    let table = Table::new(COLUMNS, groups.len(), move |at| cells(app, groups[at]));
+    let table = table.without(&["STATE", "PARTITIONS", "BYTES", "LOST", "COORDINATOR", "RISK"]);
+    panels::loaded(app, &Detail::Groups, Panel::new(title, table.or("this user sees no groups")))
+}
+
+fn missing_note(app: &App) -> Option<String> {
+    Some(format!("groups are missing: {}", app.model.observed()?.gap(Fact::Groups)?))
+}
+
 pub(super) fn preview<'a>(app: &App, group: &GroupSummary) -> Panel<'a> {
     let mut lines = Vec::from_iter(group.cause.as_ref().map(|finding| cause(group, finding)));
-    let lag =
-        [text::amount(group.lag_records), text::size(group.lag_bytes), text::span(group.lag_ms)];
-    let [records, bytes, time] = lag.map(|figure| at_least(group, figure));
+    let mut lag = vec![count(lag_records(group), "record")];
+    lag.extend(group.lag_bytes.map(|bytes| at_least(group, text::size(bytes))));
+    lag.push(lag_time(group));
+    let known =
+        |fact, figure: String| group.gap(fact).map_or_else(|| figure.into(), unknown_because);
     lines.extend([
-        Line::fact("lag", format!("{}, {bytes}, {time}", count(records, "record"))),
+        Line::fact("lag", known(Fact::Commits, lag.join(", "))),
         Line::fact("at risk", risk(group)),
         Line::fact("state", format!("{} ({})", group.state, group.protocol_type)),
-        Line::fact("members", text::amount(group.members)),
-        Line::fact("partitions", text::amount(group.partitions)),
+        Line::fact("members", known(Fact::Members, text::amount(group.members))),
+        Line::fact("partitions", known(Fact::Commits, text::amount(group.partitions))),
         Line::fact("coordinator", objects::node(app, group.coordinator)),
     ]);
     Panel::new(&group.group, lines)
@@ -82,32 +116,56 @@ fn unless_behind(group: &GroupSummary, cell: Cell) -> Cell {
 
 /// With unknown partitions a sum is only a lower bound.
 fn at_least(group: &GroupSummary, sum: String) -> String {
-    if group.unknown > 0 { format!(">{sum}") } else { sum }
+    if group.gap(Fact::Commits).is_some() {
+        "?".to_owned()
+    } else if group.unknown > 0 && !sum.starts_with(['>', '?']) {
+        format!(">{sum}")
+    } else {
+        sum
+    }
+}
+
+fn lag_records(group: &GroupSummary) -> String {
+    at_least(group, text::amount(group.lag_records))
+}
+
+fn lag_time(group: &GroupSummary) -> String {
+    at_least(group, group.behind(text::span))
+}
+
+/// A finding of health may be worse than what the figures of the group itself show.
+fn worst<'a>(app: &'a App, group: &'a GroupSummary) -> Option<&'a Finding> {
+    let trouble = app.model.troubles.of(ObjectKind::Group, &group.group);
+    trouble.into_iter().chain(&group.cause).max_by_key(|finding| finding.severity)
 }
 
 fn cells(app: &App, group: &GroupSummary) -> Vec<Cell> {
     let lost = if group.lost_records > 0 { Tone::Level(Level::Error) } else { Tone::Dim };
-    // A finding of health may be worse than what the figures of the group itself show.
-    let trouble = app.model.troubles.of(ObjectKind::Group, &group.group);
-    let worst = trouble.into_iter().chain(&group.cause).max_by_key(|finding| finding.severity);
+    let worst = worst(app, group);
+    let known = |fact, number| match group.gap(fact) {
+        Some(_) => "?".to_owned(),
+        None => text::amount(number),
+    };
     vec![
         objects::name(app, ObjectKind::Group, &group.group),
         worst.map_or_else(|| Cell::dim("-"), |worst| unless_behind(group, objects::short(worst))),
         group.state.as_str().into(),
-        text::amount(group.members).into(),
-        text::amount(group.partitions).into(),
-        at_least(group, text::amount(group.lag_records)).into(),
-        at_least(group, text::size(group.lag_bytes)).into(),
-        at_least(group, text::span(group.lag_ms)).into(),
-        Cell::new(text::amount(group.lost_records), lost),
+        known(Fact::Members, group.members).into(),
+        known(Fact::Commits, group.partitions).into(),
+        lag_records(group).into(),
+        group.lag_bytes.map(|bytes| at_least(group, text::size(bytes))).into(),
+        lag_time(group).into(),
+        Cell::new(known(Fact::Commits, group.lost_records), lost),
         objects::node(app, group.coordinator),
         risk(group),
     ]
 }
 
-/// The next loss of unread records, with its partition.
+/// The next loss of unread records with its partition, or else why figures of the group are missing.
 fn risk(group: &GroupSummary) -> Cell {
-    let Some(risk) = &group.risk else { return Cell::dim("-") };
+    let Some(risk) = &group.risk else {
+        return group.gaps.first().map_or_else(|| Cell::dim("-"), |gap| unknown_because(&gap.why));
+    };
     let mut cell = loss(risk);
     cell.text += &format!(": {}/{}", risk.topic, risk.partition);
     cell

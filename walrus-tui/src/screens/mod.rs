@@ -14,6 +14,7 @@ mod group;
 mod groups;
 mod instances;
 mod journeys;
+mod kafka;
 mod leases;
 mod links;
 mod long_charts;
@@ -50,17 +51,24 @@ use walrus_admin_api::snapshot::Snapshot;
 pub use self::topic::figures as topic_figures;
 use crate::{
     app::App,
+    model::change::Level,
     place::Place,
     screen::Screen,
-    view::{Block, Page},
+    view::{Block, Cell, Page, Tone},
 };
 
 /// The current screen of a console.
 #[must_use]
 pub fn page(app: &App) -> Page<'_> {
+    if let Some(why) = app.why_hidden().as_deref().or_else(|| app.why_unread()) {
+        return panels::notice(&app.place().title(), Cell::new(why, Tone::Level(Level::Warn)));
+    }
     let Some(snapshot) = app.model.seen() else { return panels::no_cluster(app) };
     let mut page = match app.place() {
         Place::Screen(screen) => of_cluster(app, snapshot, *screen),
+        Place::Partition(name) if app.kind().is_kafka() => {
+            kafka::partitions::page(app, snapshot, name)
+        }
         Place::Partition(name) => partition::page(app, snapshot, name),
         Place::Group(name) => group::page(app, name),
         Place::Topic(name) if app.past.is_none() => return topic::records(app, name),
@@ -69,7 +77,7 @@ pub fn page(app: &App) -> Page<'_> {
         Place::Configs(name) => configs::page(app, name),
         Place::Versions(subject) => versions::page(app, subject),
         Place::Why(object) => why::page(app, object),
-        Place::Impact(node) => why::impact(app, *node),
+        Place::Impact(node) => vec![why::impact_panel(app, *node).into()],
         Place::Timeline(object) => timeline::page(app, Some(object)),
         Place::Instances(object) => instances::page(app, Some(object)),
         Place::Followed(record) => followed::page(app, record),
@@ -95,6 +103,14 @@ pub fn page(app: &App) -> Page<'_> {
 }
 
 fn of_cluster<'a>(app: &'a App, snapshot: &'a Snapshot, screen: Screen) -> Page<'a> {
+    if let Some(observed) = &snapshot.observed {
+        match screen {
+            Screen::Overview => return kafka::overview::page(app, observed),
+            Screen::Nodes => return kafka::brokers::page(app, snapshot, observed),
+            Screen::Topics => return kafka::topics::page(app, snapshot, observed),
+            _ => {}
+        }
+    }
     match screen {
         Screen::Overview => overview::page(app, snapshot),
         Screen::Nodes => nodes::page(app, snapshot),

@@ -8,7 +8,7 @@ use crate::{
     format::text,
     model::{
         change::{Change, Level},
-        verdict::{self, Fact},
+        verdict::{self, Fact, Verdict},
     },
     place::Link,
     view::{Block, Cell, Column, Content, Line, Page, Panel, Table, Text, numbers, rest, words},
@@ -32,20 +32,7 @@ pub(super) fn page<'a>(app: &'a App, snapshot: &'a Snapshot) -> Page<'a> {
     let verdict = verdict::verdict(&app.model, app.now);
     // The selection goes through the findings, and then through the topics of the flow.
     let topic = app.link.checked_sub(verdict.facts.len());
-    let mut lines: Vec<Line> = verdict.facts.iter().map(line).collect();
-    // A consequence often has the same remedy as its cause, which is said once.
-    let mut remedy = None;
-    for line in &mut lines {
-        if line.is_nested {
-            line.next.take_if(|next| Some(&*next) == remedy.as_ref());
-        } else {
-            remedy.clone_from(&line.next);
-        }
-    }
-    let chosen = (topic.is_none() && verdict.facts.iter().any(|fact| fact.finding.is_some()))
-        .then_some(app.link);
-    let mut health = Panel::new(verdict.title(), Content::Text(Text { lines, chosen }));
-    health.level = Some(verdict.level);
+    let health = health(app, &verdict);
     // Segments roll all the time. The journal has those changes.
     let changes = app.model.headlines.lines().rev().map(Change::from);
     let notable = changes.filter(|change| !change.is_routine || change.level > Level::Info);
@@ -62,6 +49,26 @@ pub(super) fn page<'a>(app: &'a App, snapshot: &'a Snapshot) -> Page<'a> {
     let charts = charts::of_nodes(app, &all).into_iter().zip([2, 3].into_iter().chain(5..));
     let side = charts.map(|(chart, rank)| chart.rank(rank)).collect();
     vec![health.into(), Block::Beside { main, side }]
+}
+
+/// The verdict with its reasons.
+pub(super) fn health<'a>(app: &App, verdict: &Verdict) -> Panel<'a> {
+    let mut lines: Vec<Line> = verdict.facts.iter().map(line).collect();
+    // A consequence often has the same remedy as its cause, which is said once.
+    let mut remedy = None;
+    for line in &mut lines {
+        if line.is_nested {
+            line.next.take_if(|next| Some(&*next) == remedy.as_ref());
+        } else {
+            remedy.clone_from(&line.next);
+        }
+    }
+    let chosen = (app.link < verdict.facts.len()
+        && verdict.facts.iter().any(|fact| fact.finding.is_some()))
+    .then_some(app.link);
+    let mut health = Panel::new(verdict.title(), Content::Text(Text { lines, chosen }));
+    health.level = Some(verdict.level);
+    health
 }
 
 fn line(fact: &Fact) -> Line {

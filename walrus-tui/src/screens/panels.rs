@@ -19,14 +19,18 @@ pub(super) fn list<'a>(
     let listed = app.lists.of(listing);
     let row = move |row: usize| listed.rows.get(row).and_then(|at| cells(*at)).unwrap_or_default();
     let empty =
-        if listed.filter.is_empty() { empty(listing) } else { "nothing matches the filter" };
+        if listed.filter.is_empty() { empty(app, listing) } else { "nothing matches the filter" };
     let table = Table::new(columns, listed.rows.len(), row).selecting(listed.window).or(empty);
+    let table = table.without(app.kind().hidden_columns());
     Panel::new(title(app, listing), table)
 }
 
 /// What an empty list says.
-const fn empty(listing: Listing) -> &'static str {
+fn empty(app: &App, listing: Listing) -> &'static str {
     match listing {
+        // Kafka hides what a user may not describe.
+        Listing::Topics if app.kind().is_kafka() => "this user sees no topics",
+        Listing::Groups if app.kind().is_kafka() => "this user sees no groups",
         Listing::Topics | Listing::Partitions => "there are no topics",
         Listing::Nodes => "there are no nodes",
         Listing::Groups => "there are no consumer groups",
@@ -48,7 +52,8 @@ const fn empty(listing: Listing) -> &'static str {
 /// The title of a list: count, sort order and filter.
 fn title(app: &App, listing: Listing) -> String {
     let listed = app.lists.of(listing);
-    let noun = listing.noun();
+    let is_brokers = listing == Listing::Nodes && app.kind().is_kafka();
+    let noun = if is_brokers { "broker" } else { listing.noun() };
     let plural = if listed.rows.len() == 1 { "" } else { "s" };
     let mut title = format!("{} {noun}{plural}", listed.rows.len());
     if listing == Listing::Changes && !app.model.tells_events {
@@ -113,6 +118,12 @@ pub(super) fn no_cluster<'a>(app: &App) -> Page<'a> {
         (Link::Connecting | Link::Live, _) => return notice(TITLE, "Loading."),
         (Link::Lost { why, .. }, _) => why.clone(),
     };
+    if app.kind().is_kafka() {
+        let advice = "The console keeps trying. Check that this is a client port, and that \
+                      --client-config has the TLS and the login that it needs.";
+        let cells = [Cell::strong("The brokers cannot be asked."), why.into(), Cell::dim(advice)];
+        return vec![Panel::new(TITLE, Vec::from(cells.map(Line::sentence))).into()];
+    }
     let cells = [
         Cell::strong("No node responds."),
         Cell::from(why),

@@ -1,7 +1,11 @@
 //! What stands above every screen: the name of the cluster, the state of the connection, and the
 //! trouble behind each tab.
 
-use walrus_admin_api::{finding::ObjectKind, node::NodeState, snapshot::Snapshot};
+use walrus_admin_api::{
+    finding::{ObjectKind, lasting},
+    node::NodeState,
+    snapshot::Snapshot,
+};
 
 use crate::{
     app::App,
@@ -52,7 +56,15 @@ pub fn connection(app: &App) -> (Level, String) {
 pub fn nodes(snapshot: &Snapshot) -> String {
     let members = || snapshot.nodes.iter().filter(|entry| entry.node.state != NodeState::Removed);
     let serving = members().filter(|entry| entry.silent.is_none() && entry.node.state.serves());
-    format!("{}/{} nodes", serving.count(), members().count())
+    let noun = if snapshot.observed.is_some() { "brokers" } else { "nodes" };
+    format!("{}/{} {noun}", serving.count(), members().count())
+}
+
+/// For a Kafka cluster: whose view it is, and how often it is renewed.
+#[must_use]
+pub fn view(app: &App) -> Option<String> {
+    let observed = app.model.observed()?;
+    Some(format!("as {} sees it, every {}", observed.viewer, lasting(observed.every_ms)))
 }
 
 /// How many objects of the tab that begins with this screen are in trouble, and the worst level.

@@ -19,6 +19,7 @@ pub(super) fn page<'a>(app: &App, of: Option<&Object>) -> Page<'a> {
     let detail = Detail::Timeline(of.cloned());
     let title = format!("Timeline of {}", subject(of));
     let Some(timeline) = app.timeline() else { return vec![waiting(app, &detail, &title).into()] };
+    let is_kafka = app.kind().is_kafka();
     let mut lines = Vec::new();
     for item in timeline.items.iter().rev() {
         let mut line = line(app, item);
@@ -29,17 +30,30 @@ pub(super) fn page<'a>(app: &App, of: Option<&Object>) -> Page<'a> {
         lines.push(line);
     }
     if lines.is_empty() {
-        lines.push(Line::sentence(Cell::dim("The nodes remember no turning point.")));
+        let nothing = if is_kafka {
+            "The console has seen no turning point."
+        } else {
+            "The nodes remember no turning point."
+        };
+        lines.push(Line::sentence(Cell::dim(nothing)));
     }
     let text = Text { lines, chosen: Some(app.link) };
     let panel = Panel::new(format!("{title}, newest first, in UTC"), Content::Text(text));
     let mut unknown = Vec::new();
     if timeline.left_out > 0 {
         let lines = count(timeline.left_out, "older line");
-        unknown.push(format!("not shown: {lines}; use walrusctl timeline --until"));
+        let advice = if is_kafka { "" } else { "; use walrusctl timeline --until" };
+        unknown.push(format!("not shown: {lines}{advice}"));
+    }
+    let mut memory = timeline.memory.clone();
+    if let Some(since) = memory.since_ms.take_if(|_| is_kafka) {
+        unknown.push(format!(
+            "Kafka keeps no timeline; the console has watched since {}",
+            Utc::from(since)
+        ));
     }
     let mut page = vec![loaded(app, &detail, panel).into()];
-    page.extend(memory_end(&timeline.memory, unknown).map(Into::into));
+    page.extend(memory_end(&memory, unknown).map(Into::into));
     page
 }
 
@@ -91,6 +105,7 @@ pub(super) fn waiting<'a>(app: &App, detail: &Detail, title: &str) -> Panel<'a> 
     let mut panel = panels::waiting(app, detail, title);
     if let Content::Text(text) = &mut panel.content
         && app.past.is_some()
+        && !app.kind().is_kafka()
     {
         text.lines.push(Line::sentence(Cell::dim(if app.tape.collected.is_empty() {
             "The nodes keep their timelines apart from this history: look in the present."

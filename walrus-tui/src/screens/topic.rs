@@ -7,7 +7,7 @@ use walrus_admin_api::{
     usage::Flow,
 };
 
-use super::{charts, flow, objects, panels, partitions, records, topics};
+use super::{charts, flow, kafka, objects, panels, partitions, records, topics};
 use crate::{
     app::{App, records::Records},
     format::text,
@@ -67,6 +67,9 @@ pub fn figures(app: &App, name: &str) -> String {
     let Some(topic) = app.model.topic_entry(name) else { return String::new() };
     let mut figures = count(topic.partitions.len(), "partition");
     if let Some(status) = Fetched::about(app.model.topic.as_ref(), &name.to_owned()) {
+        if app.kind().is_kafka() {
+            return figures + &kafka::topics::figures(status);
+        }
         let size = status.at_least(text::size(status.bytes));
         figures += &format!(", {size}, in {}/s", text::count(status.now.records_in));
     }
@@ -86,19 +89,28 @@ pub(super) fn page<'a>(app: &'a App, name: &str) -> Page<'a> {
         list.items.iter().find(|status| status.topic == name)
     };
     let status = seen.and_then(|seen| seen.known()).or_else(listed);
-    let row = move |at: usize| cells(app, topic, &topic.partitions[at], status);
-    let table = Table::new(COLUMNS, topic.partitions.len(), row).selecting(Window::at(app.link));
+    let partitions = if app.kind().is_kafka() {
+        kafka::partitions::list(app, topic, status)
+    } else {
+        let row = move |at: usize| cells(app, topic, &topic.partitions[at], status);
+        let table =
+            Table::new(COLUMNS, topic.partitions.len(), row).selecting(Window::at(app.link));
+        Panel::new("Partitions", table)
+    };
     let above = match status {
         Some(status) => {
             Block::Beside { main: summary(app, status, &detail), side: charts(app, status) }
         }
         None => panels::waiting(app, &detail, name).into(),
     };
-    vec![above, Panel::new("Partitions", table).into()]
+    vec![above, partitions.into()]
 }
 
 /// The facts and the flow of a topic whose figures have come as `detail`.
 pub(super) fn summary<'a>(app: &App, status: &TopicStatus, detail: &Detail) -> Vec<Panel<'a>> {
+    if app.kind().is_kafka() {
+        return kafka::topics::summary(app, status, detail);
+    }
     let stream = flow::stream(app, status, status.now.bytes_in);
     vec![
         panels::loaded(app, detail, Panel::new(&status.topic, facts(app, status))).rank(1),
@@ -107,6 +119,9 @@ pub(super) fn summary<'a>(app: &App, status: &TopicStatus, detail: &Detail) -> V
 }
 
 pub(super) fn charts<'a>(app: &'a App, status: &TopicStatus) -> Vec<Panel<'a>> {
+    if app.kind().is_kafka() {
+        return charts::of_observed_topic(app, &status.topic, 3);
+    }
     charts::traffic(app, Of::Topic(status.topic.clone()), 3)
 }
 
@@ -119,16 +134,21 @@ fn facts(app: &App, status: &TopicStatus) -> Vec<Line> {
         Line::fact("10 s", rates(status.now)),
         Line::fact("5 min", rates(status.minutes)),
     ]);
-    let configs: Vec<String> =
-        status.configs.iter().map(|(key, value)| format!("{key}={value}")).collect();
-    let configs = if configs.is_empty() { "the defaults".into() } else { configs.join(" ") };
+
     lines.push(Line::fact(
         "configs",
-        Cell::from(configs).linked(Place::Configs(status.topic.clone())),
+        Cell::from(own_configs(status)).linked(Place::Configs(status.topic.clone())),
     ));
     let schemas = status.schema_lines().take(SCHEMA_LINES_MAX);
     lines.extend(schemas.map(|(label, line)| Line::fact(label, line)));
     lines
+}
+
+/// The configs that are set for a topic, in one line.
+pub(super) fn own_configs(status: &TopicStatus) -> String {
+    let configs: Vec<String> =
+        status.configs.iter().map(|(key, value)| format!("{key}={value}")).collect();
+    if configs.is_empty() { "the defaults".into() } else { configs.join(" ") }
 }
 
 fn rates(flow: Flow) -> String {

@@ -71,10 +71,7 @@ fn cells(app: &App, topic: &TopicEntry) -> Vec<Cell> {
 fn figures(app: &App, status: &TopicStatus) -> [Cell; 10] {
     let stream = flow::stream(app, status, 0.0);
     let writers = stream.producers.iter().map(|producer| (producer.text.clone(), producer.tone));
-    let readers = stream.readers.iter().map(|reader| match reader.lag.text.as_str() {
-        "" => (reader.name.text.clone(), reader.name.tone),
-        lag => (format!("{} ({lag})", reader.name.text), reader.name.tone),
-    });
+
     [
         status.at_least(text::size(status.bytes)).into(),
         status.at_least(text::amount(status.records)).into(),
@@ -85,8 +82,18 @@ fn figures(app: &App, status: &TopicStatus) -> [Cell; 10] {
         ago(app, status.last_write_ms).into(),
         status.retention().into(),
         joined(writers.collect()),
-        joined(readers.collect()),
+        readers(app, status),
     ]
+}
+
+/// The groups of a topic with their lag, in one cell.
+pub(super) fn readers(app: &App, status: &TopicStatus) -> Cell {
+    let readers =
+        flow::readers(app, status).into_iter().map(|reader| match reader.lag.text.as_str() {
+            "" => (reader.name.text, reader.name.tone),
+            lag => (format!("{} ({lag})", reader.name.text), reader.name.tone),
+        });
+    joined(readers.collect())
 }
 
 /// Several names in one cell, of which those in most trouble come first. The cell has their colour,

@@ -56,11 +56,10 @@ fn client<'a>(app: &'a App, name: &str) -> Page<'a> {
     page
 }
 
-pub(super) fn impact<'a>(app: &App, node: NodeId) -> Page<'a> {
+pub(super) fn impact_panel<'a>(app: &App, node: NodeId) -> Panel<'a> {
     let detail = Detail::Impact(node);
-    let seen = app.model.impact.as_ref().filter(|seen| seen.of == node && seen.failed.is_none());
-    let Some(impact) = seen.and_then(|seen| seen.known()) else {
-        return vec![panels::waiting(app, &detail, &format!("Is it safe to stop {node}?")).into()];
+    let Some(impact) = app.model.impact_of(node) else {
+        return panels::waiting(app, &detail, &format!("Is it safe to stop {node}?"));
     };
     let mut lines = Vec::new();
     lines.extend(
@@ -77,5 +76,5 @@ pub(super) fn impact<'a>(app: &App, node: NodeId) -> Page<'a> {
         if impact.safe { (Level::Info, "SAFE") } else { (Level::Error, "NOT SAFE") };
     let panel =
         Panel { level: Some(level), ..Panel::new(format!("{verdict} to stop {node} now"), lines) };
-    vec![panels::loaded(app, &detail, panel).into()]
+    panels::loaded(app, &detail, panel)
 }

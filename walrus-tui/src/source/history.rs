@@ -21,6 +21,10 @@ const EARLIER_MAX: usize = 200;
 /// # Errors
 /// None has a sample of it; the text has the reason of each.
 pub fn around(cluster: Cluster, at: TimestampMs) -> Result<Vec<u8>, String> {
+    if cluster.observing.is_some() {
+        return Err("only a Walrus cluster keeps a history; --record makes one of a Kafka cluster"
+            .to_owned());
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(|why| why.to_string())?.block_on(async {
         let client = Client::new(cluster.endpoints, Duration::from_secs(15))

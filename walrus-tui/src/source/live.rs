@@ -7,8 +7,10 @@
 
 mod access;
 mod charts;
+mod definition;
 mod details;
 mod newest;
+mod observed;
 mod records;
 mod search;
 mod story;
@@ -44,6 +46,8 @@ use crate::model::{find, trends};
 const EVERY: Duration = Duration::from_secs(1);
 /// Timeout for a response.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
+/// The same for a broker of a Kafka cluster, whose responses can be large.
+const KAFKA_ANSWER_MAX: Duration = Duration::from_secs(10);
 /// First and longest pause after all nodes failed.
 const AGAIN_MS: (u64, u64) = (250, 4_000);
 /// Maximum number of advertised addresses to try.
@@ -92,7 +96,7 @@ struct Asked {
 
 impl Asked {
     fn new(
-        Cluster { endpoints: given, credentials }: Cluster,
+        Cluster { endpoints: given, credentials, .. }: Cluster,
         wanted: watch::Receiver<DataRequest>,
         tell: SyncSender<Update>,
     ) -> Self {
@@ -347,11 +351,23 @@ fn addresses(snapshot: &Snapshot) -> impl Iterator<Item = &Addresses> {
     snapshot.nodes.iter().map(|entry| &entry.node.addresses)
 }
 
+/// Why the login of a cluster cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum LoginError {
+    #[error(transparent)]
+    Walrus(#[from] CredentialsError),
+    /// What is wrong with the properties of a Kafka client.
+    #[error("{0}")]
+    Kafka(String),
+}
+
 /// A cluster, with the admin ports of some of its nodes.
 #[derive(Debug, Clone)]
 pub struct Cluster {
     pub endpoints: Vec<Endpoint>,
     pub credentials: Credentials,
+    /// Set for a Kafka cluster, which has no admin ports. All copies share its observer.
+    pub observing: Option<Client>,
 }
 
 impl Cluster {
@@ -359,9 +375,21 @@ impl Cluster {
     ///
     /// # Errors
     /// A file of the login cannot be used.
-    pub fn of(chosen: &Chosen) -> Result<Self, CredentialsError> {
+    pub fn of(chosen: &Chosen) -> Result<Self, LoginError> {
         let credentials = Credentials::load(&chosen.context.login)?;
-        Ok(Self { endpoints: chosen.context.endpoints.clone(), credentials })
+        let mut observing = None;
+        if let Some(kafka) = &chosen.context.kafka {
+            let client = Client::observing(kafka, KAFKA_ANSWER_MAX).map_err(LoginError::Kafka)?;
+            observing = Some(client.with_credentials(credentials.clone()));
+        }
+        Ok(Self { endpoints: chosen.context.endpoints.clone(), credentials, observing })
+    }
+
+    /// The properties of a Kafka client that are ignored.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        let observer = self.observing.as_ref().and_then(Client::observer);
+        observer.map(|observer| observer.kafka().warnings().to_vec()).unwrap_or_default()
     }
 
     /// Asks any node whether the login may look at the cluster. This blocks.
@@ -381,6 +409,7 @@ impl Source for Cluster {
         Some(Arc::new(LiveAccess {
             endpoints: self.endpoints.clone(),
             credentials: self.credentials.clone(),
+            observing: self.observing.clone(),
         }))
     }
 
@@ -407,6 +436,9 @@ async fn run(
     wanted: watch::Receiver<DataRequest>,
     tell: SyncSender<Update>,
 ) {
+    if let Some(client) = cluster.observing {
+        return drop(observed::follow(client, began, wanted, tell).await);
+    }
     let mut asked = Asked::new(cluster, wanted, tell);
     // Ends only when the receiver is dropped.
     drop(follow(&mut asked, began).await);

@@ -5,7 +5,7 @@ use ratatui::{buffer::Buffer, style::Modifier};
 use super::{footer, overlay, page, paint::Canvas, scrubber, tabs, text};
 use crate::{
     app::{
-        App, Overlay, Place,
+        App, Overlay,
         past::{Pace, Past},
     },
     model::{change::Level, verdict},
@@ -39,9 +39,10 @@ fn whole(app: &App, canvas: &mut Canvas<'_>) {
     }
     header(app, &mut canvas.part(0, 0, width, 1));
     footer::draw(app, &mut canvas.part(0, height - 1, width, 1));
-    let top = if app.target.is_production && height > TABLES_HEIGHT { 2 } else { 1 };
+    let has_banner = app.target.is_production || app.kind().is_kafka();
+    let top = if has_banner && height > TABLES_HEIGHT { 2 } else { 1 };
     if top > 1 {
-        production(app, &mut canvas.part(0, 1, width, 1));
+        banner(app, &mut canvas.part(0, 1, width, 1));
     }
     let time = usize::from(app.past.is_some());
     if time > 0 {
@@ -99,8 +100,8 @@ fn past_in_words(app: &App, past: &Past) -> String {
     }
 }
 
-/// Draws the warning line of a production cluster.
-fn production(app: &App, canvas: &mut Canvas<'_>) {
+/// Draws the line that marks a production cluster or a Kafka cluster.
+fn banner(app: &App, canvas: &mut Canvas<'_>) {
     let theme = canvas.theme;
     let style = bar(app);
     canvas.put(0, 0, &" ".repeat(canvas.width()), style);
@@ -111,7 +112,20 @@ fn production(app: &App, canvas: &mut Canvas<'_>) {
         None => "changes are allowed".to_owned(),
     };
     let dash = theme.glyph("—", "-");
-    canvas.put(1, 0, &format!("PRODUCTION {dash} {name} {dash} {lock}"), style);
+    let mut parts = Vec::new();
+    if app.target.is_production {
+        parts.push("PRODUCTION".to_owned());
+    }
+    if app.kind().is_kafka() {
+        parts.push("KAFKA".to_owned());
+        parts.extend(status::view(app));
+    } else {
+        parts.push(name.to_owned());
+    }
+    if !app.is_replay() {
+        parts.push(lock);
+    }
+    canvas.put(1, 0, &parts.join(&format!(" {dash} ")), style);
 }
 
 /// Formats a time like `9:59`.
@@ -143,12 +157,12 @@ fn header(app: &App, canvas: &mut Canvas<'_>) {
     let style = self::bar(app);
     canvas.put(0, 0, &" ".repeat(width), style);
     let bar = theme.glyph("▏", "|");
-    let way: Vec<String> = app.places.iter().map(Place::title).collect();
+    let way: Vec<String> = app.places.iter().map(|place| app.kind().title(place)).collect();
     let way = way.join(theme.glyph(" › ", " > "));
     let left = format!(" walrus{} {bar}{way}", target(app, bar, width));
     let mut right = vec![age(app)];
     if let Some(snapshot) = app.model.seen() {
-        let silent_ms = snapshot.group.silent_ms;
+        let silent_ms = snapshot.group.silent_ms.filter(|_| app.model.lacks_quorum());
         right.extend(silent_ms.map(|ms| format!("NO QUORUM for {}", text::span(ms))));
         right.push(status::nodes(snapshot));
     }

@@ -38,13 +38,16 @@ pub(super) fn help(app: &App, canvas: &mut Canvas<'_>) {
         let keys = bound.iter().flat_map(|bound| &bound.keys);
         keys.map(ToString::to_string).collect::<Vec<_>>().join(", ")
     };
+    let kind = app.kind();
     let hints = app.hints();
     let own: Vec<_> = hints.iter().map(|(action, what)| (keys(*action), *what)).collect();
     let mut others = Vec::new();
     let mut screens = Vec::new();
     for Bound { action, what, .. } in app.keys.bound() {
         match action {
-            Action::Go(screen) => screens.push((keys(*action), screen.title())),
+            _ if !kind.has_key(*action) => {}
+            Action::Go(screen) => screens.push((keys(*action), kind.screen_title(*screen))),
+            Action::Edit if kind.is_kafka() => {}
             // The footer has these two, and 24 rows have no room for more.
             Action::Help | Action::Quit => {}
             _ if hints.iter().any(|(hinted, _)| hinted == action) => {}

@@ -3,7 +3,7 @@
 use super::{hits::TabHit, keymap::Action, paint::Canvas, text};
 use crate::{
     app::App,
-    screen::{Screen, TABS, Tab},
+    screen::{Screen, Tab},
     screens::status,
 };
 
@@ -12,7 +12,8 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) -> usize {
     let theme = canvas.theme;
     let current = app.screen();
     let mut x = titles(app, canvas);
-    let screens = TABS[current.tab()].screens;
+    let (tabs, tab) = app.tabs();
+    let screens = tabs[tab].screens;
     let mut hint = format!("{} next tab", app.keys.key_of(Action::NextTab));
     let mut row = 0;
     if screens.len() > 1 {
@@ -45,14 +46,14 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>) -> usize {
 /// closer, and have the sign of their trouble without its number. With less, the first ones go.
 fn titles(app: &App, canvas: &mut Canvas<'_>) -> usize {
     let theme = canvas.theme;
-    let current = app.screen().tab();
-    let troubles = TABS.map(|tab| status::trouble(app, tab.screens[0]));
+    let (tabs, current) = app.tabs();
+    let troubles = Vec::from_iter(tabs.iter().map(|tab| status::trouble(app, tab.screens[0])));
     let close = |tabs: &[Tab]| tabs.iter().map(|tab| tab.title.len() + 2).sum::<usize>();
     let badges: usize = troubles.iter().flatten().map(|(_, n)| n.to_string().len() + 2).sum();
-    let is_roomy = close(&TABS) + TABS.len() + badges <= canvas.width();
-    let first = (0..current).find(|first| close(&TABS[*first..=current]) <= canvas.width());
+    let is_roomy = close(&tabs) + tabs.len() + badges <= canvas.width();
+    let first = (0..current).find(|first| close(&tabs[*first..=current]) <= canvas.width());
     let mut x = 0;
-    for (at, tab) in TABS.iter().enumerate().skip(first.unwrap_or(current)) {
+    for (at, tab) in tabs.iter().enumerate().skip(first.unwrap_or(current)) {
         let style = if at == current { theme.current() } else { theme.text() };
         let from = x;
         x = canvas.put(x, 0, &format!(" {} ", tab.title), style);

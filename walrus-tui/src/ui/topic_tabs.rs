@@ -1,7 +1,7 @@
 //! Draws the tabs of the open topic.
 
 use super::{keymap::Action, paint::Canvas, text};
-use crate::{app::App, place::Place, screens};
+use crate::{app::App, screens};
 
 /// Draws them in the row `y`. Returns the number of rows that they have taken.
 pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>, y: usize) -> usize {
@@ -9,7 +9,7 @@ pub(super) fn draw(app: &App, canvas: &mut Canvas<'_>, y: usize) -> usize {
     let theme = canvas.theme;
     let name = text::cut(topic, canvas.width() / 5, theme.ascii);
     let mut x = canvas.put(1, y, &name, theme.strong()) + 1;
-    for (title, place) in Place::topic_tabs(topic) {
+    for (title, place) in app.kind().topic_tabs(topic) {
         let style = if place == *app.place() { theme.current() } else { theme.dim() };
         let end = canvas.put(x, y, &format!(" {title} "), style);
         let area = canvas.part(x, y, end - x, 1).area();

@@ -64,6 +64,20 @@ impl<'a> Table<'a> {
         Self { window: Some(window), ..self }
     }
 
+    /// The same table without the columns of these titles.
+    #[must_use]
+    pub fn without(mut self, titles: &[&str]) -> Self {
+        let is_kept = |column: &Column| !titles.contains(&column.title.as_ref());
+        let kept: Vec<bool> = self.columns.iter().map(is_kept).collect();
+        self.columns.retain(is_kept);
+        let whole_row = self.row;
+        let row = move |at| {
+            let cells = whole_row(at).into_iter().zip(&kept);
+            cells.filter_map(|(cell, is_kept)| is_kept.then_some(cell)).collect()
+        };
+        Self { row: Box::new(row), ..self }
+    }
+
     #[must_use]
     pub fn or(self, empty: &'static str) -> Self {
         Self { empty, ..self }

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     app::{
-        App, FINDER_DETAILS,
+        App,
         command::{self, Goal},
         dialog::{Confirmation, Origin, mistake_of},
         guard::Refused,
@@ -29,6 +29,7 @@ use crate::{
     },
     draft::{Draft, Editable},
     form::Form,
+    input::keymap::Action,
     place::{Link, Place},
     screen::Screen,
     screens::status::cluster_name,
@@ -92,12 +93,13 @@ impl<'a> Step<'a> {
 
     fn form(&mut self, form: &Form, status: StatusCode) -> Response {
         // The form is of use without its choices too, so it does not wait long for them.
-        self.visitor.hub.fill(&mut self.app, &FINDER_DETAILS, Instant::now() + FINDER_PATIENCE);
+        let details = self.app.kind().finder_details();
+        self.visitor.hub.fill(&mut self.app, details, Instant::now() + FINDER_PATIENCE);
         self.page(status, &fields::form(&self.app.model, form, &self.back))
     }
 
-    fn start(&mut self, start: Start) -> Response {
-        match start {
+    fn start(&mut self, item: MenuItem) -> Response {
+        match self.app.kind().adapt(item).map_or_else(Start::Refuse, MenuItem::start) {
             Start::Plan(job) => self.propose(job, Origin::Command),
             Start::Fill(form) => self.form(&form, StatusCode::OK),
             Start::Refuse(why) => self.refused(&ApiError::new(Code::Refused, why)),
@@ -142,8 +144,9 @@ impl<'a> Step<'a> {
                 Response::redirect(Address::of(Link::row(Screen::Operations, id.to_string())))
             }
             ChangeResponse::Done(Ok(outcome)) => {
-                let journal = Address::of(Place::Screen(Screen::Events));
-                self.page(StatusCode::OK, &forms::done(&outcome, &self.back, &journal))
+                let journal = Place::Screen(Screen::Events);
+                let journal = self.app.kind().shows(&journal).then(|| Address::of(journal));
+                self.page(StatusCode::OK, &forms::done(&outcome, &self.back, journal.as_ref()))
             }
             ChangeResponse::Proposed(_, Err(why))
             | ChangeResponse::Described(Err(why))
@@ -162,7 +165,7 @@ pub(super) fn plan(request: &Request, visitor: &Visitor) -> Response {
     let typed = request.fields.text("command");
     if typed == FROM_SELECTION {
         return match prefilled(&step.back, visitor) {
-            Ok(item) => step.start(item.start()),
+            Ok(item) => step.start(item),
             Err(why) => step.refused(&ApiError::new(Code::NotFound, why.to_string())),
         };
     }
@@ -172,12 +175,15 @@ pub(super) fn plan(request: &Request, visitor: &Visitor) -> Response {
         && let Some(words) = words::split(typed)
         && actions::find(&words).is_some()
     {
-        return step.start(MenuItem::Form { name: String::new(), words }.start());
+        return step.start(MenuItem::Form { name: String::new(), words });
     }
     match command::goal(&step.app.model, &[], typed) {
-        Some(Goal::Do(item)) if !is_beginning => step.start(item.start()),
+        Some(Goal::Do(item)) if !is_beginning => step.start(item),
         Some(Goal::Open(link)) if !is_beginning => Response::redirect(Address::of(link)),
-        _ if typed.starts_with("bundle") => step.page(StatusCode::OK, &forms::bundle(&step.back)),
+        _ if typed.starts_with("bundle") => match step.app.kind().why_no_key(Action::Bundle) {
+            Some(why) => step.refused(&ApiError::new(Code::Refused, why)),
+            None => step.page(StatusCode::OK, &forms::bundle(&step.back)),
+        },
         _ => step.page(StatusCode::OK, &forms::command(typed, is_beginning, &step.back)),
     }
 }
@@ -269,7 +275,7 @@ pub(super) fn run(request: &Request, visitor: &Visitor) -> Response {
     step.respond(response)
 }
 
-/// Unlocks the console of a production cluster, or locks it.
+/// Unlocks the console of a production cluster or a Kafka cluster, or locks it.
 pub(super) fn lock(request: &Request, visitor: &Visitor) -> Response {
     match request.fields.given("unlock") {
         Some(_) => visitor.guard.lock().unlock(visitor.hub.clock()),
@@ -281,6 +287,9 @@ pub(super) fn lock(request: &Request, visitor: &Visitor) -> Response {
 /// Responds with a bundle as a download.
 pub(super) fn bundle(request: &Request, visitor: &Visitor) -> Response {
     let step = Step::new(request, visitor);
+    if let Some(why) = step.app.kind().why_no_key(Action::Bundle) {
+        return step.refused(&ApiError::new(Code::Refused, why));
+    }
     let written = || {
         let access =
             visitor.hub.access.as_ref().ok_or_else(|| io::Error::other("this is a recording"))?;

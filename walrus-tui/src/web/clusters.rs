@@ -10,16 +10,16 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use walrus_admin_client::{
-    CredentialsError,
-    context::{Config, NoContext},
-};
+use walrus_admin_client::context::{Config, NoContext};
 
 use super::{
     hub::{Feed, Hub},
     visitor::Visitor,
 };
-use crate::{app::Target, source::live::Cluster};
+use crate::{
+    app::Target,
+    source::live::{Cluster, LoginError},
+};
 
 /// The clusters that are followed besides the first.
 const OPEN_MAX: usize = 8;
@@ -33,7 +33,7 @@ pub(super) enum OpenError {
     #[error(transparent)]
     Unknown(#[from] NoContext),
     #[error("The login of this context cannot be used: {0}")]
-    Login(#[from] CredentialsError),
+    Login(#[from] LoginError),
     #[error(
         "{OPEN_MAX} other contexts are in use, which is the limit of one console. Close the tabs \
          of one, and try again in 10 seconds."

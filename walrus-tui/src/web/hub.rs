@@ -37,6 +37,7 @@ const HISTORY_FROM_MS: i64 = 30_000;
 
 /// Where the data comes from.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "there is one for each cluster")]
 pub enum Feed {
     Live(Cluster),
     Demo(Demo),
@@ -59,7 +60,7 @@ pub(super) struct Hub {
 }
 
 enum Origin {
-    /// The nodes of a cluster keep a history, and the demo has none.
+    /// The nodes of a cluster keep a history. The demo and a Kafka cluster have none.
     Running(watch::Sender<DataRequest>, Option<Cluster>),
     Recording(Option<TimestampMs>),
 }
@@ -81,6 +82,7 @@ struct Watch {
 impl Hub {
     pub(super) fn start(feed: Feed) -> io::Result<Arc<Self>> {
         let (source, cluster): (Box<dyn Source>, _) = match feed {
+            Feed::Live(cluster) if cluster.observing.is_some() => (Box::new(cluster), None),
             Feed::Live(cluster) => (Box::new(cluster.clone()), Some(cluster)),
             Feed::Demo(demo) => (Box::new(demo), None),
             Feed::Recording(tape, at) => {

@@ -167,7 +167,8 @@ impl Logins {
     fn check(&self, user: &str, password: &Secret) -> Result<Cluster, LoginError> {
         let credentials = self.cluster.credentials.of_user(user, password.clone());
         let credentials = credentials.map_err(|why| LoginError::Unchecked(why.to_string()))?;
-        let cluster = Cluster { endpoints: self.cluster.endpoints.clone(), credentials };
+        let cluster =
+            Cluster { endpoints: self.cluster.endpoints.clone(), credentials, observing: None };
         match cluster.check_login() {
             Ok(Ok(())) => Ok(cluster),
             Ok(Err(ClientError::Refused { error, .. })) if error.code == Code::NotLoggedIn => {

@@ -57,6 +57,12 @@ pub enum WebError {
          --tls-dir or a context, or add --web-allow-token to share your own permissions by a token"
     )]
     NoUsers(&'static str),
+    #[error(
+        "visitors cannot log in to a Kafka cluster: the console asks it with one login, so each \
+         visitor would get the permissions of that login; next: serve on a loopback address \
+         without --web-certificate, or add --web-allow-token to share that login by a token"
+    )]
+    OneLogin,
     #[error(transparent)]
     Tls(#[from] TlsError),
     #[error("cannot listen on {0}: {1}; next: give another address, or the port 0 for a free one")]
@@ -69,7 +75,7 @@ impl WebError {
     /// Whether the command line is wrong.
     #[must_use]
     pub const fn is_usage(&self) -> bool {
-        matches!(self, Self::Exposed(_) | Self::NoUsers(_) | Self::Tls(_))
+        matches!(self, Self::Exposed(_) | Self::NoUsers(_) | Self::OneLogin | Self::Tls(_))
     }
 }
 
@@ -130,6 +136,7 @@ fn door(
         return Ok(Door::Token(visitor::new_secret(), Box::new(clusters)));
     }
     match feed {
+        Feed::Live(cluster) if cluster.observing.is_some() => Err(WebError::OneLogin),
         _ if !has_tls => Err(WebError::Exposed(listen)),
         Feed::Live(cluster) if cluster.credentials.has_tls() => {
             Ok(Door::Login(Box::new(Logins::new(cluster, target))))

@@ -48,11 +48,15 @@ pub(super) fn read_configs(app: &mut App, visitor: &Visitor) -> bool {
 pub(super) fn open(app: &mut App, address: &Address) {
     app.places = vec![address.link.place.clone()];
     app.range = address.range;
+    let kind = app.kind();
     if let Some(listing) = app.listing() {
         let listed = app.lists.of_mut(listing);
         listed.filter.clone_from(&address.filter);
-        listed.order =
-            listing.orders().iter().position(|order| *order == address.order).unwrap_or(0);
+        listed.order = listing
+            .orders()
+            .iter()
+            .position(|order| *order == address.order && kind.has_order(order))
+            .unwrap_or(0);
         listed.reversed = address.is_reversed;
         listed.is_toggled = address.shows_all;
     }

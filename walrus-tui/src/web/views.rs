@@ -15,10 +15,11 @@ use super::{
 };
 use crate::{
     app::{
-        App, FINDER_DETAILS, Typing,
+        App, Typing,
         command::{self, Goal},
     },
-    place::Place,
+    place::{Link, Place},
+    screen::Screen,
 };
 
 pub(super) fn show(request: &Request, address: &Address, visitor: &Visitor) -> Response {
@@ -45,6 +46,9 @@ fn present(request: &Request, address: &Address, visitor: &Visitor) -> Response 
     let deadline = Instant::now() + PATIENCE;
     let mut app = visitor.present(deadline);
     open(&mut app, address);
+    if let Some(why) = app.why_hidden() {
+        return hidden(address, visitor, &why);
+    }
     if let Place::Records(_) | Place::Topic(_) = &address.link.place {
         return records::show(request, address, visitor, app);
     }
@@ -62,6 +66,19 @@ fn present(request: &Request, address: &Address, visitor: &Visitor) -> Response 
     respond(&Frame { pace, ..Frame::still(&app, address, visitor) }, is_selected)
 }
 
+/// The response for a place that the cluster cannot show.
+fn hidden(address: &Address, visitor: &Visitor, why: &str) -> Response {
+    // A click on a chart leads to a moment, and the console has recorded what it was like then.
+    if let Place::Moment(moment) = &address.link.place {
+        let link = match &moment.of {
+            Some(object) => Link::to(object.kind, &object.name),
+            None => Place::Screen(Screen::Overview).into(),
+        };
+        return Response::redirect(Address::of(link).at(moment.at.min(visitor.hub.now())));
+    }
+    failed(visitor, address, StatusCode::NOT_FOUND, why)
+}
+
 fn past(address: &Address, at: TimestampMs, visitor: &Visitor) -> Response {
     if let Place::Records(_) = address.link.place {
         let why = "Records can be read only from a running cluster, and only as they are now.";
@@ -70,6 +87,9 @@ fn past(address: &Address, at: TimestampMs, visitor: &Visitor) -> Response {
     match visitor.hub.past(at, |app| open(app, address)) {
         Ok(app) => {
             let mut app = visitor.own(app);
+            if let Some(why) = app.why_hidden() {
+                return hidden(address, visitor, &why);
+            }
             let is_selected = select(&mut app, address);
             respond(&Frame::still(&app, address, visitor), is_selected)
         }
@@ -87,7 +107,8 @@ pub(super) fn find(request: &Request, visitor: &Visitor) -> Response {
         visitor.hub.default_time().and_then(|at| visitor.hub.past(at, begins_typing).ok());
     let mut app = recorded.unwrap_or_else(|| {
         let mut app = visitor.present(deadline);
-        visitor.hub.fill(&mut app, &FINDER_DETAILS, deadline);
+        let details = app.kind().finder_details();
+        visitor.hub.fill(&mut app, details, deadline);
         app
     });
     app.places = vec![back.link.place.clone()];

@@ -45,7 +45,7 @@ struct KeptPlan {
 
 impl Visitor {
     pub(super) fn new(user: Option<String>, hub: Arc<Hub>, target: Target) -> Self {
-        let guard = Mutex::new(Guard::new(target.is_production));
+        let guard = Mutex::new(target.guard());
         Self {
             user,
             hub,

@@ -9,6 +9,8 @@ mod charts;
 #[cfg(test)]
 mod front;
 #[cfg(test)]
+mod kafka;
+#[cfg(test)]
 mod latest;
 #[cfg(test)]
 mod newcomer;

@@ -12,7 +12,7 @@ use walrus_admin_api::playbook::PlaybookList;
 use walrus_recording::{Recorder, file::Writer};
 use walrus_testing::docs;
 use walrus_tui::{
-    app::{App, Effect, Message, Place, Target, guard::Guard},
+    app::{App, Effect, Message, Place, Target, abilities::ClusterKind, guard::Guard},
     model::PartitionName,
     once,
     screen::Screen,
@@ -322,6 +322,7 @@ fn what_was_is_shown_on_a_line_of_time_that_says_where_something_happened() {
 fn a_cluster_in_production_says_so_and_is_locked() {
     let (mut app, simulated, now) = console(60, Theme::default());
     app.target = Target {
+        kind: ClusterKind::Walrus,
         restart_command: None,
         context: Some("prod-eu".to_owned()),
         endpoint: None,

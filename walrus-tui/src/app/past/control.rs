@@ -199,8 +199,13 @@ impl App {
 
     /// Pauses at a record.
     fn show(&mut self, number: u64) {
+        let wanted = self.details();
         self.hold();
         self.seek(number);
+        // Only the first snapshot of a recording says which kind of cluster it has.
+        if self.details() != wanted {
+            self.look_up();
+        }
         if self.pending_seek().is_none()
             && let Some(record) = self.tape.get(number)
         {

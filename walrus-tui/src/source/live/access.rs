@@ -30,6 +30,8 @@ use crate::source::{
 pub(super) struct LiveAccess {
     pub(super) endpoints: Vec<Endpoint>,
     pub(super) credentials: Credentials,
+    /// The client of a Kafka cluster, which takes their place.
+    pub(super) observing: Option<Client>,
 }
 
 /// How far the history in a bundle goes back.
@@ -40,6 +42,9 @@ const ACT_MAX: Duration = Duration::from_secs(15);
 impl LiveAccess {
     /// A client for the configured addresses, then for the advertised ones.
     fn client(&self, known: Vec<Endpoint>, answer_max: Duration) -> Client {
+        if let Some(client) = &self.observing {
+            return client.clone();
+        }
         let mut endpoints = self.endpoints.clone();
         endpoints.extend(known.into_iter().filter(|at| !self.endpoints.contains(at)));
         Client::new(endpoints, answer_max).with_credentials(self.credentials.clone())

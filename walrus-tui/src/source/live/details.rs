@@ -39,6 +39,19 @@ impl Loader {
     ) -> Self {
         Self { task: tokio::spawn(load(client, at, detail.clone(), tell)), detail }
     }
+
+    /// Sends one update.
+    pub(super) fn once(
+        detail: Detail,
+        update: impl Future<Output = Update> + Send + 'static,
+        tell: SyncSender<Update>,
+    ) -> Self {
+        Self { task: tokio::spawn(async move { drop(tell.send(update.await)) }), detail }
+    }
+
+    pub(super) fn is_finished(&self) -> bool {
+        self.task.is_finished()
+    }
 }
 
 impl Drop for Loader {
@@ -88,7 +101,7 @@ async fn forward(mut following: Following, tell: &SyncSender<Update>) {
     }
 }
 
-async fn ask(client: &Client, at: &Endpoint, detail: Detail) -> Update {
+pub(super) async fn ask(client: &Client, at: &Endpoint, detail: Detail) -> Update {
     match detail {
         Detail::Chain(name) => {
             let PartitionName { topic, partition } = &name;

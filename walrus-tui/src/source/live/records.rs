@@ -15,13 +15,26 @@ use crate::{
     source::latest::{Item, PAGE_BYTES_MAX, PAGE_OFFSETS, Page, ReadError, Reading},
 };
 
-/// The hint for a client port that cannot be reached.
-const ADVERTISED: &str = "Clients use the address that a node advertises: walrusd \
-                          --client-advertise HOST:PORT. This machine must know its name and be able \
-                          to reach it.";
-const NO_LEADER: &str = "The leases screen shows the leader of each partition.";
-const NO_PERMISSION: &str =
-    "An administrator can allow it: walrusctl acl allow USER read topic:TOPIC";
+/// What to do next after each kind of error.
+struct Hints {
+    /// A client port cannot be reached.
+    advertised: &'static str,
+    no_leader: &'static str,
+    no_permission: &'static str,
+}
+
+const ON_WALRUS: Hints = Hints {
+    advertised: "Clients use the address that a node advertises: walrusd --client-advertise \
+                 HOST:PORT. This machine must know its name and be able to reach it.",
+    no_leader: "The leases screen shows the leader of each partition.",
+    no_permission: "An administrator can allow it: walrusctl acl allow USER read topic:TOPIC",
+};
+const ON_KAFKA: Hints = Hints {
+    advertised: "Clients use the address that a broker has in advertised.listeners. This machine \
+                 must know its name and be able to reach it.",
+    no_leader: "The tab Partitions shows the leader of each partition.",
+    no_permission: "Reading records needs the permission Read on the topic.",
+};
 
 /// Reads records.
 ///
@@ -42,7 +55,8 @@ pub(super) async fn read(admin: &Client, reading: &Reading) -> Result<Page, Read
         }
         (None, None) => page(&kafka, decoders, &reading.of, reading.before).await,
     };
-    page.map_err(|why| unread(&reading.of, &why))
+    let hints = if admin.observer().is_some() { &ON_KAFKA } else { &ON_WALRUS };
+    page.map_err(|why| unread(&reading.of, &why, hints))
 }
 
 /// Reads all configs of a topic.
@@ -55,13 +69,16 @@ pub(super) async fn configs(admin: &Client, topic: &str) -> Result<Vec<Config>, 
 }
 
 pub(super) async fn connect(admin: &Client) -> Result<Kafka, ReadError> {
+    if let Some(observer) = admin.observer() {
+        return Ok(observer.kafka());
+    }
     let addresses = admin.kafka_addresses().await.map_err(|why| {
         let why = format!("Cannot get the address of a client port: {why}");
         ReadError { why, next: None }
     })?;
     if addresses.is_empty() {
         let why = "No node advertises a client port that can be reached from here.".to_owned();
-        return Err(ReadError { why, next: Some(ADVERTISED) });
+        return Err(ReadError { why, next: Some(ON_WALRUS.advertised) });
     }
     let limits = Limits { connect: ANSWER_MAX, answer: ANSWER_MAX, retry: ANSWER_MAX };
     let credentials = admin.credentials();
@@ -70,14 +87,14 @@ pub(super) async fn connect(admin: &Client) -> Result<Kafka, ReadError> {
 }
 
 /// Adds a hint to an error.
-fn unread(of: &PartitionName, error: &Error) -> ReadError {
+fn unread(of: &PartitionName, error: &Error, hints: &Hints) -> ReadError {
     let next = match error.code() {
         Some(ResponseError::UnknownTopicOrPartition) => return ReadError::no_partition(of),
         Some(ResponseError::LeaderNotAvailable | ResponseError::NotLeaderOrFollower) => {
-            Some(NO_LEADER)
+            Some(hints.no_leader)
         }
-        Some(ResponseError::TopicAuthorizationFailed) => Some(NO_PERMISSION),
-        _ => error.is_unreachable().then_some(ADVERTISED),
+        Some(ResponseError::TopicAuthorizationFailed) => Some(hints.no_permission),
+        _ => error.is_unreachable().then_some(hints.advertised),
     };
     ReadError { why: error.to_string(), next }
 }
@@ -197,7 +214,7 @@ mod tests {
             ),
             (refused(ResponseError::LeaderNotAvailable), "LEADER_NOT_AVAILABLE", "leases"),
         ] {
-            let told = unread(&of, &error);
+            let told = unread(&of, &error, &ON_WALRUS);
             assert!(told.why.contains(why), "{told:?}");
             assert!(told.next.is_some_and(|given| given.contains(next)), "{told:?}");
         }

@@ -55,7 +55,7 @@ fn follow(endpoints: Vec<Endpoint>) -> (Receiver<Update>, watch::Sender<DataRequ
     let (tell, told) = sync_channel(16);
     drop(thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        let cluster = Cluster { endpoints, credentials: Credentials::default() };
+        let cluster = Cluster { endpoints, credentials: Credentials::default(), observing: None };
         runtime.block_on(run(cluster, Instant::now(), wishes, tell));
     }));
     (told, wanted)

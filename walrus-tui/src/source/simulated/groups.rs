@@ -63,7 +63,9 @@ impl Simulated {
             partitions: 0,
             unknown: 0,
             lag_records: 0,
-            lag_bytes: 0,
+            lag_bytes: Some(0),
+            lag_ms_is_minimum: false,
+            gaps: Vec::new(),
             lag_ms: 0,
             lost_records: 0,
             risk: None,
@@ -78,6 +80,7 @@ impl Simulated {
             rebalances: None,
             rebalancing_ms: None,
             not_ready: None,
+            watched_ms: None,
         };
         status.group.cause = Some(why::group(&status, self.now()).cause);
         Ok(status)
@@ -99,8 +102,6 @@ impl Simulated {
         let group = GROUPS.iter().find(|(_, topic, ..)| *topic == log.name.topic);
         let at = usize::from(log.name.partition.0 % 2 == 1);
         PartitionLag {
-            topic: log.name.topic.clone(),
-            partition: log.name.partition,
             leader: Some(node_id(log.leader)),
             member: if runs { group.map(|(name, ..)| member(name, at)) } else { None },
             state: if records == 0 { ReadState::Read } else { ReadState::Behind },
@@ -120,14 +121,10 @@ impl Simulated {
                 setting: "retention.ms".to_owned(),
             }),
             stuck_ms: (!runs).then_some(lag_ms),
-            fetches_advance: None,
-            repeats_commit: false,
-            drops_records: false,
+
             growing_ms: (runs && records > 0).then_some(self.now_ms),
-            held_by: None,
-            queue: None,
             risk,
-            unknown: Vec::new(),
+            ..PartitionLag::new(log.name.topic.clone(), log.name.partition)
         }
     }
 }

@@ -333,6 +333,7 @@ impl Simulated {
     pub fn snapshot(&self) -> Snapshot {
         let voters = self.voters();
         self.with_health(Snapshot {
+            observed: None,
             cluster: "demo".to_owned(),
             name: None,
             answered_by: node_id(self.controller),
@@ -386,6 +387,7 @@ impl Simulated {
 
     fn partition(&self, log: &Log) -> PartitionEntry {
         PartitionEntry {
+            in_sync: None,
             partition: log.name.partition,
             epoch: Epoch(i32::try_from(log.epoch).unwrap_or(i32::MAX)),
             base: Offset(log.base),

@@ -194,7 +194,7 @@ pub(in crate::web) fn refused(why: &ApiError, back: &Address) -> Markup {
     html! { .panel.form data-level="error" { h1 { (title) } (error(why)) (buttons(None, back)) } }
 }
 
-pub(in crate::web) fn done(outcome: &Outcome, back: &Address, journal: &Address) -> Markup {
+pub(in crate::web) fn done(outcome: &Outcome, back: &Address, journal: Option<&Address>) -> Markup {
     let text = outcome.text.trim_end().trim_start_matches("done: ");
     html! {
         .panel.form data-level="info" {
@@ -207,7 +207,9 @@ pub(in crate::web) fn done(outcome: &Outcome, back: &Address, journal: &Address)
             } @else {
                 h1 { "Done: " (printable(text)) }
             }
-            p { "The " a href=(journal) { "journal" } " lists changes, and can undo those of a value." }
+            @if let Some(journal) = journal {
+                p { "The " a href=(journal) { "journal" } " lists changes, and can undo those of a value." }
+            }
             (buttons(None, back))
         }
     }

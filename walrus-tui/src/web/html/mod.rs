@@ -20,14 +20,7 @@ use walrus_admin_api::printable;
 
 pub(super) use self::table::PAGE_ROWS;
 use super::{address::Address, prefix, visitor::Visitor};
-use crate::{
-    app::App,
-    model::verdict,
-    place::Place,
-    screen::{Screen, TABS},
-    screens::status,
-    view::Cell,
-};
+use crate::{app::App, model::verdict, place::Place, screen::Screen, screens::status, view::Cell};
 
 /// How often the script of a page asks for it again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -101,12 +94,12 @@ pub(super) fn page(frame: &Frame<'_>, main: &Markup) -> Markup {
             footer {
                 span { kbd { ":" } " find" } span { kbd { "/" } " filter" }
                 span { kbd { "j" } kbd { "k" } " select a row" } span { kbd { "o" } " open it" }
-                span { kbd { "e" } " edit" } span { "Times are UTC." }
+                @if !frame.app.kind().is_kafka() { span { kbd { "e" } " edit" } } span { "Times are UTC." }
             }
         }
         div #offline role="alert" hidden { "The console does not respond. What you see is out of date." }
     };
-    let mut title = frame.app.place().title();
+    let mut title = frame.app.kind().title(frame.app.place());
     if let Some(name) = status::cluster_name(frame.app) {
         title += &format!(" · {name}");
     }
@@ -172,12 +165,13 @@ fn cluster(frame: &Frame<'_>) -> Markup {
 
 fn tabs(frame: &Frame<'_>) -> Markup {
     let current = frame.app.screen();
-    let screens = TABS[current.tab()].screens;
+    let (tabs, current_tab) = frame.app.tabs();
+    let screens = tabs[current_tab].screens;
     let link = |screen: Screen| frame.address.to(Place::Screen(screen));
     html! {
         nav.tabs aria-label="Tabs" {
-            @for (at, tab) in TABS.iter().enumerate() {
-                a href=(link(tab.screens[0])) aria-current=[(at == current.tab()).then_some("true")] {
+            @for (at, tab) in tabs.iter().enumerate() {
+                a href=(link(tab.screens[0])) aria-current=[(at == current_tab).then_some("true")] {
                     (tab.title)
                     @if let Some((level, count)) = status::trouble(frame.app, tab.screens[0]) {
                         span.badge.(level.name()) title="in trouble" { (count) span.unseen { " in trouble" } }
@@ -197,19 +191,26 @@ fn tabs(frame: &Frame<'_>) -> Markup {
     }
 }
 
-/// The warning of a production cluster, with the button that unlocks it.
+/// The line that marks a production cluster or a Kafka cluster, with the button that unlocks it.
 fn lock(frame: &Frame<'_>) -> Markup {
     let app = frame.app;
     let is_shut = app.guard.is_shut(app.clock());
+    let is_kafka = app.kind().is_kafka();
+    let has_lock = app.target.starts_locked() && app.past.is_none();
+    let class = if app.target.is_production { "production" } else { "kafka" };
     html! {
-        @if app.target.is_production && app.past.is_none() {
-            form.production method="post" action="/lock" {
+        @if has_lock || is_kafka {
+            form class=(class) method="post" action="/lock" {
                 input type="hidden" name="back" value=(frame.address);
-                strong { "Production" }
-                @if is_shut {
+                @if app.target.is_production { strong { "Production" } }
+                @if is_kafka {
+                    strong { "Kafka cluster" }
+                    @if let Some(view) = status::view(app) { span { (printable(&view)) "." } }
+                }
+                @if has_lock && is_shut {
                     "The console is read-only."
                     button name="unlock" value="1" { "Unlock for 10 minutes" }
-                } @else {
+                } @else if has_lock {
                     "Changes are allowed."
                     button { "Lock" }
                 }

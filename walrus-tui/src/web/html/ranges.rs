@@ -5,6 +5,7 @@ use maud::{Markup, html};
 use super::Frame;
 use crate::{
     app::charts::{RANGES, range_title},
+    input::keymap::Action,
     place::{Link, Place},
     screen::Screen,
     source::{Moment, tape::Direction},
@@ -19,7 +20,7 @@ pub(super) fn choices(frame: &Frame<'_>) -> Markup {
     let is_moment = matches!(app.place(), Place::Moment(_));
     html! {
         @if let Place::Moment(moment) = app.place() { (around(frame, moment)) }
-        @if app.chart_subject().is_some() {
+        @if app.chart_subject().is_some() && app.kind().has_key(Action::Range) {
             nav.choices.ranges aria-label="Range of the charts" {
                 span.dim { "Charts of" }
                 @for range in RANGES.into_iter().skip(is_moment.into()) {

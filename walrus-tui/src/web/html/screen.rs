@@ -11,6 +11,7 @@ use super::{
 };
 use crate::{
     app::{lists::Listing, menu::MenuItem},
+    input::keymap::Action,
     model::PartitionName,
     place::{Link, Place},
     screen::Screen,
@@ -46,6 +47,7 @@ pub(in crate::web) fn message(frame: &Frame<'_>, why: &str) -> Markup {
 
 fn heading(frame: &Frame<'_>) -> Markup {
     let place = &frame.address.link.place;
+    let kind = frame.app.kind();
     let mut path = Vec::new();
     if !matches!(place, Place::Screen(_)) {
         path.push(Place::Screen(place.screen()));
@@ -54,12 +56,13 @@ fn heading(frame: &Frame<'_>) -> Markup {
         path.push(Place::Topic(name.topic.clone()));
     }
     let has_bundle = matches!(place, Place::Screen(Screen::Overview | Screen::Operations))
-        && frame.app.past.is_none();
+        && frame.app.past.is_none()
+        && kind.has_key(Action::Bundle);
     html! {
         .heading {
             h1 {
-                @for above in path { a href=(frame.address.to(above.clone())) { (printable(&above.title())) } span.dim { " / " } }
-                (printable(&place.title()))
+                @for above in path { a href=(frame.address.to(above.clone())) { (printable(&kind.title(&above))) } span.dim { " / " } }
+                (printable(&kind.title(place)))
             }
             @if has_bundle { a.button.bundle href=(forms::plan_url("bundle", frame.address)) { "Download a bundle…" } }
             @if !matches!(place, Place::Records(_) | Place::Moment(_)) { (time(frame)) }
@@ -173,7 +176,9 @@ fn actions(frame: &Frame<'_>) -> Markup {
         Some(record) => &address.selecting(Some(format!("{}/{}", record.partition, record.offset))),
         None => address,
     };
-    let items = if has_actions && may_change { app.actions() } else { Vec::new() };
+    // A Kafka cluster is there to be looked at, so it has no buttons until it is unlocked.
+    let only_looks = app.kind().is_kafka() && app.guard.is_shut(app.clock());
+    let items = if has_actions && may_change && !only_looks { app.actions() } else { Vec::new() };
     // A single action needs no menu.
     let shown = if items.len() > BUTTONS_MAX + 1 { BUTTONS_MAX } else { items.len() };
     let (first, rest) = items.split_at(shown);
@@ -224,7 +229,9 @@ fn stories(frame: &Frame<'_>, has_selection: bool) -> Vec<(Place, &'static str)>
         (_, Some(place)) if has_selection => all.push((place, "Trace")),
         _ => {}
     }
-    all.retain(|(place, _)| place != app.place() && !is_tab(frame, place));
+    all.retain(|(place, _)| {
+        place != app.place() && !is_tab(frame, place) && app.kind().shows(place)
+    });
     all
 }
 

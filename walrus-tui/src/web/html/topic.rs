@@ -27,7 +27,7 @@ pub(super) fn tabs(frame: &Frame<'_>) -> Markup {
         if let Place::Records(_) = place { &Place::Topic(topic.to_owned()) } else { place };
     html! {
         nav.topic-tabs aria-label="Tabs of the topic" {
-            @for (title, tab) in Place::topic_tabs(topic) {
+            @for (title, tab) in frame.app.kind().topic_tabs(topic) {
                 a href=(frame.address.to(tab.clone())) aria-current=[(tab == *current).then_some("page")] { (title) }
             }
             span.dim { (printable(&screens::topic_figures(frame.app, topic))) }
