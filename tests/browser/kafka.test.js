@@ -31,6 +31,8 @@ test("each context has the tabs that its cluster can fill", async () => {
   await open(page, "/contexts/old/");
   assert.deepEqual(await tabs(), ["Overview", "Topics", "Groups", "Access", "Brokers", "Timeline"]);
   assert.match(await page.innerText("form.kafka"), /Kafka cluster[^]*sees it[^]*read-only/);
+  await open(page, "/contexts/old/topics/orders/configs");
+  assert.match(await page.innerText("main"), /retention\.ms[^]*broker or default/);
   const response = await open(page, "/contexts/old/leases");
   assert.equal(response.status(), 404);
   assert.match(await page.innerText("main"), /only a Walrus cluster has the screen Leases/);

@@ -57,10 +57,11 @@ pub(super) fn page<'a>(app: &'a App, name: &str) -> Page<'a> {
     if let Some(cause) = &status.group.cause {
         page.push(Panel::new("Why", vec![super::groups::cause(&status.group, cause)]).into());
     }
-    let lags = match status.group.gap(Fact::Commits) {
+    let mut lags = match status.group.gap(Fact::Commits) {
         Some(why) => Panel::new(format!("{name}  lag"), vec![Line::sentence(unknown_because(why))]),
         None => Panel::new(title(status), partitions(app, status).selecting(Window::at(app.link))),
     };
+    lags.notes.extend(super::groups::time_note(app, status.group.lag_ms_is_minimum));
     page.push(panels::loaded(app, &detail, lags).into());
     let queue = status.items.get(app.link).map(|lag| status.queue_lines(lag)).unwrap_or_default();
     if !queue.is_empty() {

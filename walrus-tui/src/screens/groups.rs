@@ -42,7 +42,13 @@ pub(super) fn page(app: &App) -> Page<'_> {
         Some(cells(app, groups.items.get(at)?))
     });
     list.notes.extend(panels::missing("groups", &groups.missing));
-    list.notes.extend(missing_note(app));
+    list.notes.extend(
+        app.model
+            .observed()
+            .and_then(|observed| observed.gap(Fact::Groups))
+            .map(|why| format!("groups may be missing: {why}")),
+    );
+    list.notes.extend(time_note(app, groups.items.iter().any(|group| group.lag_ms_is_minimum)));
     if groups.next.is_some() {
         list.notes.push(format!("only the first {} are listed", groups.items.len()));
     }
@@ -81,8 +87,10 @@ pub(super) fn furthest_behind(app: &App) -> Panel<'_> {
     panels::loaded(app, &Detail::Groups, Panel::new(title, table.or("this user sees no groups")))
 }
 
-fn missing_note(app: &App) -> Option<String> {
-    Some(format!("groups are missing: {}", app.model.observed()?.gap(Fact::Groups)?))
+/// Why a lag in time is unknown or only a lower limit, if a table has such a figure.
+pub(super) fn time_note(app: &App, has_minimum: bool) -> Option<String> {
+    let why = app.model.observed()?.gap(Fact::Records).filter(|_| has_minimum)?;
+    Some(format!("the lag in time is not exact: {why}"))
 }
 
 pub(super) fn preview<'a>(app: &App, group: &GroupSummary) -> Panel<'a> {
@@ -90,12 +98,16 @@ pub(super) fn preview<'a>(app: &App, group: &GroupSummary) -> Panel<'a> {
     let mut lag = vec![count(lag_records(group), "record")];
     lag.extend(group.lag_bytes.map(|bytes| at_least(group, text::size(bytes))));
     lag.push(lag_time(group));
+    let mut state = group.state.clone();
+    if !group.protocol_type.is_empty() {
+        state += &format!(" ({})", group.protocol_type);
+    }
     let known =
         |fact, figure: String| group.gap(fact).map_or_else(|| figure.into(), unknown_because);
     lines.extend([
         Line::fact("lag", known(Fact::Commits, lag.join(", "))),
         Line::fact("at risk", risk(group)),
-        Line::fact("state", format!("{} ({})", group.state, group.protocol_type)),
+        Line::fact("state", state),
         Line::fact("members", known(Fact::Members, text::amount(group.members))),
         Line::fact("partitions", known(Fact::Commits, text::amount(group.partitions))),
         Line::fact("coordinator", objects::node(app, group.coordinator)),

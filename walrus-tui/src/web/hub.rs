@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use walrus_recording::Recorder;
 use walrus_types::{TimestampMs, UptimeMs};
 
-use super::searches::Searches;
+use super::{configs::ConfigReads, searches::Searches};
 use crate::{
     app::{App, Message, past::Speed},
     model::Model,
@@ -37,7 +37,6 @@ const HISTORY_FROM_MS: i64 = 30_000;
 
 /// Where the data comes from.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "there is one for each cluster")]
 pub enum Feed {
     Live(Cluster),
     Demo(Demo),
@@ -54,11 +53,13 @@ pub(super) struct Hub {
     /// Sends changes and reads records; `None` for a recording.
     pub(super) access: Option<Arc<dyn ClusterAccess>>,
     pub(super) searches: Searches,
+    pub(super) configs: ConfigReads,
     /// The last history that was loaded from the nodes. Its lock also makes pages of the past, which
     /// take long, wait for each other.
     history: Mutex<Option<Tape>>,
 }
 
+#[expect(clippy::large_enum_variant, reason = "there is one for each cluster")]
 enum Origin {
     /// The nodes of a cluster keep a history. The demo and a Kafka cluster have none.
     Running(watch::Sender<DataRequest>, Option<Cluster>),
@@ -112,6 +113,7 @@ impl Hub {
             origin,
             access,
             searches: Searches::default(),
+            configs: ConfigReads::default(),
             history: Mutex::new(None),
         }
     }
@@ -174,6 +176,7 @@ impl Hub {
 
     /// Loads all detail data again, after a change.
     pub(super) fn refresh(&self) {
+        self.configs.forget();
         let mut state = self.state.lock();
         state.refreshes += 1;
         for watch in &mut state.watches {

@@ -13,6 +13,7 @@
 mod address;
 mod changes;
 mod clusters;
+mod configs;
 mod gate;
 mod html;
 mod http;

@@ -6,7 +6,7 @@ use hyper::StatusCode;
 
 use super::{
     address::Address,
-    html::{self, Frame},
+    html::{self, Frame, Pace},
     http::Response,
     visitor::Visitor,
 };
@@ -34,14 +34,21 @@ pub(super) fn failed(
     Response::html(status, html::page(&frame, &html::screen::message(&frame, why)))
 }
 
-/// Reads the configs of a topic if the console shows them, and returns whether it does.
-pub(super) fn read_configs(app: &mut App, visitor: &Visitor) -> bool {
+/// Reads the configs of a topic if the console shows them, and returns the pace that its page
+/// needs once it has its other data. Those of a Kafka cluster are awaited only until `deadline`.
+pub(super) fn read_configs(app: &mut App, visitor: &Visitor, deadline: Instant) -> Pace {
     let (Place::Configs(topic), Some(access)) = (app.place().clone(), &visitor.hub.access) else {
-        return false;
+        return Pace::Live;
     };
-    let read = access.configs(&topic, app.model.admin_endpoints());
+    let read = if app.kind().is_kafka() {
+        visitor.hub.configs.get(access, &topic, deadline)
+    } else {
+        Some(access.configs(&topic, app.model.admin_endpoints()))
+    };
+    let Some(read) = read else { return Pace::Loading };
     app.take_configs(topic, read);
-    true
+    // Each read of the configs takes a new connection and a login, so their page is not updated.
+    Pace::Never
 }
 
 /// Opens the place of an address, with the order and the filter of its list.

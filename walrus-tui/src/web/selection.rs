@@ -37,7 +37,7 @@ pub(super) fn restore(address: &Address, visitor: &Visitor) -> Result<App, Selec
         let link = records::lasting_link(address).ok_or(SelectionError::Gone)?;
         return restore(&Address::of(link), visitor);
     }
-    pages::read_configs(&mut app, visitor);
+    pages::read_configs(&mut app, visitor, deadline);
     let details = app.details();
     visitor.hub.fill(&mut app, &details, deadline);
     if pages::select(&mut app, address) { Ok(app) } else { Err(SelectionError::Gone) }

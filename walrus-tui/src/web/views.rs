@@ -52,7 +52,7 @@ fn present(request: &Request, address: &Address, visitor: &Visitor) -> Response 
     if let Place::Records(_) | Place::Topic(_) = &address.link.place {
         return records::show(request, address, visitor, app);
     }
-    let has_read_configs = read_configs(&mut app, visitor);
+    let whole_pace = read_configs(&mut app, visitor, deadline);
     // The list comes first, because the data of its preview depends on the selected row.
     let details = app.details();
     let mut is_whole = visitor.hub.fill(&mut app, &details[..details.len().min(1)], deadline);
@@ -60,8 +60,6 @@ fn present(request: &Request, address: &Address, visitor: &Visitor) -> Response 
     let details = app.details();
     is_whole &= visitor.hub.fill(&mut app, &details, deadline) && app.model.seen().is_some();
     is_selected |= !is_whole;
-    // Each read of the configs takes a new connection and a login, so their page is not updated.
-    let whole_pace = if has_read_configs { Pace::Never } else { Pace::Live };
     let pace = if is_whole { whole_pace } else { Pace::Loading };
     respond(&Frame { pace, ..Frame::still(&app, address, visitor) }, is_selected)
 }

@@ -24,8 +24,8 @@ pub(in crate::screens) fn page<'a>(app: &'a App, observed: &'a Observed) -> Page
     page.extend(unseen(observed, &verdict).map(Block::from));
     let mut main = vec![
         brokers::summary(app, observed).rank(1),
-        topics::busiest(app, topic).rank(2),
         groups::furthest_behind(app).rank(1),
+        topics::busiest(app, topic).rank(2),
     ];
     main.extend(changes(app).map(|panel| panel.rank(4)));
     page.push(Block::Beside { main, side: charts::of_observed_cluster(app, 3) });

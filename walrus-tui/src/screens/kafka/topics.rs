@@ -44,7 +44,8 @@ pub(in crate::screens) fn page<'a>(
 ) -> Page<'a> {
     let row = move |(at, _): (usize, usize)| Some(cells(app, snapshot.topics.get(at)?));
     let mut list = panels::list(app, Listing::Topics, COLUMNS, row);
-    list.notes.extend(observed.gap(Fact::Topics).map(|why| format!("topics are missing: {why}")));
+    list.notes
+        .extend(observed.gap(Fact::Topics).map(|why| format!("topics may be missing: {why}")));
     if let Some(statuses) = app.model.topics.as_ref().and_then(Fetched::known) {
         list.notes.extend(notes(statuses.items.iter().filter(|one| !is_internal(&one.topic))));
     }
@@ -82,16 +83,17 @@ pub(super) fn busiest(app: &App, chosen: Option<usize>) -> Panel<'_> {
     panels::loaded(app, &Detail::Topics, Panel::new(title, table))
 }
 
-/// Each reason for which some of the topics lack a figure.
+/// Each reason for which some of the topics lack a figure. A small terminal has room for only the
+/// first, so that of the rate, which soon passes, is the last.
 pub(super) fn notes<'a>(statuses: impl Iterator<Item = &'a TopicStatus>) -> Vec<String> {
     let mut reasons = BTreeSet::new();
     for unmeasured in statuses.filter_map(|status| status.unmeasured.as_ref()) {
-        reasons.extend(unmeasured.size.as_ref().map(|why| ("size", why)));
-        reasons.extend(unmeasured.rate.as_ref().map(|why| ("rate", why)));
-        reasons.extend(unmeasured.configs.as_ref().map(|why| ("retention", why)));
+        reasons.extend(unmeasured.size.as_ref().map(|why| (0, "size", why)));
+        reasons.extend(unmeasured.rate.as_ref().map(|why| (2, "rate", why)));
+        reasons.extend(unmeasured.configs.as_ref().map(|why| (1, "retention", why)));
     }
     let reasons = reasons.into_iter().take(NOTES_MAX);
-    reasons.map(|(figure, why)| format!("{figure} unknown: {why}")).collect()
+    reasons.map(|(_order, figure, why)| format!("{figure} unknown: {why}")).collect()
 }
 
 fn cells(app: &App, topic: &TopicEntry) -> Vec<Cell> {

@@ -111,6 +111,7 @@ fn top(frame: &Frame<'_>) -> Markup {
     let verdict = verdict::verdict(&app.model, app.now);
     let home = frame.address.to(Place::Screen(Screen::Overview));
     let (level, connection) = status::connection(app);
+    let third = if app.kind().is_kafka() { "broker" } else { "setting" };
     html! {
         .top {
             a.brand href=(home) { img src="/icon.svg" alt="" width="26" height="26"; "Walrus" }
@@ -123,7 +124,7 @@ fn top(frame: &Frame<'_>) -> Markup {
                 input type="hidden" name="back" value=(frame.address);
                 input type="search" name="q" autocomplete="off" spellcheck="false"
                     aria-label="Find a screen, an object or an action"
-                    placeholder="Find a topic, group, setting, action…";
+                    placeholder={ "Find a topic, group, " (third) ", action…" };
                 div #suggestions {}
             }
             @if frame.pace != Pace::Never {
