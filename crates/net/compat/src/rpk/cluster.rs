@@ -78,7 +78,7 @@ pub(super) enum Config {
 pub(super) async fn run(command: Command, target: &Target) -> Result<()> {
     match command {
         Command::Health { watch: false, exit_when_healthy: false } => {
-            let health = Health::of(&target.find(CHECK).await?).await?;
+            let health = Health::check(target).await?;
             print(health.report())?;
             health.causes.first().map_or(Ok(()), |cause| Err(not_ready(cause)))
         }
@@ -96,13 +96,7 @@ fn not_ready(cause: &Cause) -> Failure {
 async fn watch(target: &Target, ends_when_healthy: bool) -> Result<()> {
     let mut shown = String::new();
     loop {
-        let health = match Health::of(&target.find(CHECK).await?).await {
-            Ok(health) => health,
-            Err(failure) => Health {
-                causes: vec![Cause::new("no_broker", failure.message)],
-                ..Health::default()
-            },
-        };
+        let health = Health::check(target).await?;
         let report = health.report();
         if report != shown {
             print(&report)?;
@@ -131,6 +125,10 @@ impl Cause {
     fn new(code: &'static str, detail: impl ToString) -> Self {
         Self { code, detail: detail.to_string() }
     }
+
+    fn of_starting_node() -> Self {
+        Self::new("not_ready", "the node or its schema registry does not serve yet")
+    }
 }
 
 #[derive(Debug, Default)]
@@ -145,6 +143,22 @@ struct Health {
 }
 
 impl Health {
+    /// There is a report even if no broker responds. Some compose files start their further nodes as
+    /// soon as the first one prints any, and it cannot become healthy without them.
+    async fn check(target: &Target) -> Result<Self> {
+        let found = target.find(CHECK).await?;
+        let cause = if found.may_be_ready {
+            match Self::of(&found).await {
+                Ok(health) => return Ok(health),
+                Err(failure) => Cause::new("no_broker", failure.message),
+            }
+        } else {
+            // Its Kafka port would not respond either, and the caller's time limit is short.
+            Cause::of_starting_node()
+        };
+        Ok(Self { causes: vec![cause], ..Self::default() })
+    }
+
     async fn of(found: &Found) -> Result<Self> {
         let client = &found.client;
         let overview = await_brokers(client, 1, Duration::ZERO).await?;
@@ -213,7 +227,7 @@ impl Health {
 /// Services that depend on the broker start after a check, and expect to produce at once.
 async fn why_unusable(found: &Found) -> Option<Cause> {
     if !found.may_be_ready {
-        return Some(Cause::new("not_ready", "the node or its schema registry does not serve yet"));
+        return Some(Cause::of_starting_node());
     }
     let checked = found.client.check_producer_ids().await;
     checked.err().map(|why| Cause::new("no_producer_ids", why))
