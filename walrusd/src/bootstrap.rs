@@ -103,7 +103,7 @@ pub enum BootstrapError {
     /// Another node has the same id.
     #[error(
         "the node at {at} has the same id, {node}\n  next: give each node its own --node-id, like {} \
-         for this one", .node.0.saturating_add(1)
+         for this one; in the image for Kafka that is KAFKA_BROKER_ID or KAFKA_NODE_ID", .node.0.saturating_add(1)
     )]
     SameNumber { at: HostPort, node: NodeId },
     /// The named nodes belong to different clusters.

@@ -59,6 +59,14 @@ enum Listing {
     Nodes(Vec<Listed>),
 }
 
+impl Listing {
+    /// Several servers count as existing, because the lookup of one absent name can take all of
+    /// [`APPEAR_MAX`] while another server runs.
+    fn before_contact(servers: &[HostPort]) -> Self {
+        Self::Silent { why: "no response".into(), has_host: servers.len() > 1 }
+    }
+}
+
 /// What a node without data does next.
 #[derive(Debug, PartialEq, Eq)]
 enum Step {
@@ -85,7 +93,7 @@ impl Meeting {
         }
         let address =
             config.raft.advertise_host.clone().map(|host| HostPort { host, port: me.port });
-        let silent = Listing::Silent { why: "no response".into(), has_host: false };
+        let silent = Listing::before_contact(&zookeeper.servers);
         let (sender, listing) = watch::channel(silent);
         let lister = Lister {
             servers: zookeeper.servers.clone(),
@@ -197,7 +205,7 @@ struct Lister {
 impl Lister {
     async fn run(self) {
         let mut heard_at = Instant::now();
-        let mut has_host = false;
+        let mut has_host = matches!(*self.listing.borrow(), Listing::Silent { has_host: true, .. });
         for server in self.servers.iter().cycle() {
             let Err(why) = self.attend(server, &mut has_host, &mut heard_at).await;
             if matches!(*self.listing.borrow(), Listing::Nodes(_)) {
@@ -313,6 +321,13 @@ mod tests {
             assert_eq!(outcome(&meeting(false), &listing, Duration::ZERO), at_once, "{names:?}");
             assert_eq!(outcome(&meeting(false), &listing, START_MAX), later, "{names:?}");
         }
+    }
+
+    #[test]
+    fn one_absent_server_of_several_does_not_make_a_broker_start_alone() {
+        let servers = ["zk1:2181", "zk2:2181"].map(|server| server.parse().unwrap());
+        let listing = Listing::before_contact(&servers);
+        assert_eq!(outcome(&meeting(false), &listing, APPEAR_MAX), "waits");
     }
 
     #[test]

@@ -32,7 +32,11 @@ pub(super) fn translate(translation: &mut Translation, listeners: &Listeners, co
     // Within a container, only the stand-in of the image runs at a loopback address.
     let is_elsewhere =
         |zookeeper: &ZooKeeper| zookeeper.servers.iter().any(|at| !at.host.is_loopback());
-    let can_meet = connect.value.parse().is_ok_and(|zookeeper| is_elsewhere(&zookeeper));
+    // The node's client of ZooKeeper has no TLS.
+    let tls = translation.given.entries.get("zookeeper.ssl.client.enable");
+    let needs_tls = tls.is_some_and(|entry| entry.value.eq_ignore_ascii_case("true"));
+    let can_meet =
+        !needs_tls && connect.value.parse().is_ok_and(|zookeeper| is_elsewhere(&zookeeper));
     // A node with earlier data has its cluster already.
     if can_meet && !translation.has_earlier_data() {
         translation.set("cluster.zookeeper", &connect.value, label);

@@ -56,6 +56,8 @@ fn brokers_meet_at_their_zookeeper_and_need_it_if_there_are_several() {
 fn without_a_zookeeper_to_ask_one_of_several_brokers_creates_no_cluster() {
     let local = "KAFKA_ZOOKEEPER_CONNECT=localhost:2181";
     check(&of_variables(local).unwrap(), "cluster.zookeeper=");
+    let with_tls = "KAFKA_ZOOKEEPER_CONNECT=z:2182 KAFKA_ZOOKEEPER_SSL_CLIENT_ENABLE=true";
+    check(&of_variables(with_tls).unwrap(), "cluster.zookeeper=");
     for words in ["KAFKA_BROKER_ID=2", "KAFKA_DEFAULT_REPLICATION_FACTOR=2"] {
         let why = of_variables(&format!("{local} {words}")).unwrap_err().to_string();
         assert!(why.contains("WALRUS_PEERS"), "{why}");
