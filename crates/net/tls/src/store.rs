@@ -42,7 +42,10 @@ impl StoreError {
             Self::Damaged => "copy it again",
             Self::Jceks => "convert it: keytool -importkeystore -deststoretype PKCS12",
             Self::StorePassword => "correct the password; keytool -list tests it",
-            Self::KeyPassword => "correct the password of the key",
+            Self::KeyPassword => {
+                "correct the password of the key; one that is encrypted with RC4 must be converted \
+                 with openssl pkcs8 -topk8 -v2 aes256"
+            }
             Self::NoKey => "use the keystore, not the truststore; openssl pkey converts an old key",
             Self::NoCertificate => "add one with keytool -importcert, or use a PEM file",
         }
