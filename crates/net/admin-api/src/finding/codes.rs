@@ -431,8 +431,8 @@ codes! {
             remedy "`walrusctl why client`";
         GroupStuck = "group_stuck", "warning",
             means "records are waiting, but the committed offset has not moved for 8 s, and for \
-                twice the previous commit interval. The consumer also fetches nothing new, or \
-                repeats a fetch or commit",
+                twice the previous commit interval. The consumer also fetches nothing new, \
+                repeats a fetch or commit, or on a Kafka cluster keeps up with another partition",
             remedy "look at the next record with `walrusctl consume`";
         GroupSlow = "group_slow", "warning",
             means "the group is 5 s behind, and its lag has grown with each commit for 6 s. Or \

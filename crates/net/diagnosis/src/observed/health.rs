@@ -14,7 +14,10 @@ use walrus_admin_api::{
 use walrus_types::NodeId;
 
 use super::replicas::{self, Replicas};
-use crate::health::{summary, troubles, verdict_of};
+use crate::{
+    health::{summary, troubles, verdict_of},
+    progress::STUCK_MS_MIN,
+};
 
 /// A disk that is fuller is a warning. Kafka gives up a log directory in which a write fails.
 const FULL_PERCENT_MAX: u64 = 95;
@@ -39,6 +42,12 @@ pub fn health(
     for gap in &observed.gaps {
         let what = format!("not checked: {}", gap.fact.words());
         findings.push(note(FindingCode::NotVisible, gap.fact.words(), what).because(&gap.why));
+    }
+    if observed.watched_ms < STUCK_MS_MIN {
+        let what = "not checked: whether groups are stuck or slow";
+        let unwatched = note(FindingCode::NotVisible, "groups", what);
+        findings
+            .push(unwatched.because("that shows only when they are watched").next("walrusctl why"));
     }
     findings.sort_by_key(|finding| Reverse(finding.severity));
     let verdict = verdict_of(&findings);

@@ -20,7 +20,7 @@ fn cluster(in_sync: &[i32], minimum: u8) -> (Snapshot, Observed) {
         "group": {"leader": 1, "term": 0, "voters": 3, "quorum": 2}, "nodes": [],
         "topics": [{"topic": "orders", "replicas_target": 3, "partitions": [partition]}]});
     let broker = |node| json!({"node": node, "is_listed": true, "leads": 0, "replicas": 1});
-    let observed = json!({"viewer": "user alice", "every_ms": 2000, "watched_ms": 0,
+    let observed = json!({"viewer": "user alice", "every_ms": 2000, "watched_ms": 60000,
         "brokers": [broker(1), broker(2), broker(3)], "quorum": {"leader": 1, "voters": [1, 2, 3]}});
     (serde_json::from_value(snapshot).unwrap(), serde_json::from_value(observed).unwrap())
 }
@@ -53,6 +53,13 @@ fn ok_says_whose_view_it_is_and_what_it_lacks() {
         health(&snapshot, &observed, Vec::new(), 0).summary,
         "OK as far as user alice can see: 3 brokers, 1 partition; not checked: configs of topics"
     );
+}
+
+#[test]
+fn health_without_a_watch_says_that_it_knows_nothing_about_groups() {
+    let (snapshot, observed) = cluster(&[1, 2, 3], 2);
+    let judged = health(&snapshot, &Observed { watched_ms: 0, ..observed }, Vec::new(), 0);
+    assert_eq!(judged.findings[0].message, "not checked: whether groups are stuck or slow");
 }
 
 #[test]

@@ -36,13 +36,10 @@ const RULED_OUT: &[(&str, &[FindingCode], &[Fact])] = &[
 pub fn cluster(health: &ClusterHealth, observed: &Observed) -> Why {
     let mut why = why::cluster(health, &[]);
     if why.cause.code == FindingCode::Ok {
-        let what = format!(
-            "nothing is wrong that {} can see in {}",
-            observed.viewer,
-            lasting(observed.watched_ms)
-        );
+        let what = format!("nothing is wrong that {} can see", observed.viewer);
         let next = "to look at one group or topic: walrusctl why NAME";
         why.cause = note(FindingCode::Ok, "cluster", what).next(next);
+        why.evidence.push(format!("the groups were watched for {}", lasting(observed.watched_ms)));
     }
     why
 }
@@ -55,7 +52,6 @@ pub fn group(status: &GroupStatus, viewer: &str, now: TimestampMs) -> Why {
         return Why::new(unknown.because(format!("its committed offsets: {gap}")), Vec::new());
     }
     let mut why = why::group(status, now);
-    let watched = lasting(status.watched_ms.unwrap_or(0));
     let cause = &mut why.cause;
     match cause.known_code() {
         Some(FindingCode::GroupUpToDate | FindingCode::GroupNoMembers)
@@ -82,10 +78,8 @@ pub fn group(status: &GroupStatus, viewer: &str, now: TimestampMs) -> Why {
     }
     why.not_checked.extend(status.group.gaps.iter().map(ToString::to_string));
     if why.cause.severity == Severity::Note {
-        why.not_checked.push(format!(
-            "where its consumers fetch, and what they did before the last {watched}: Kafka \
-             reports neither"
-        ));
+        let unseen = "where its consumers fetch, and what they did before this tool began to watch";
+        why.not_checked.push(unseen.to_owned());
     }
     why
 }
