@@ -183,7 +183,7 @@ mod tests {
             ("", "topic list --bootstrap b:1", "b:1"),
             ("", "topic list --bootstrap b:1 --endpoint w:1", "walrus"),
             ("", "group list --bootstrap b:1 --endpoint w:1", "usage"),
-            ("", "group resend g --bootstrap b:1", "walrus"),
+            ("", "group resend g --since 1h --bootstrap b:1", "walrus"),
             ("", "topic list --client-config f", "usage"),
             ("open", "topic list --bootstrap b:1", "b:1"),
             ("secured", "topic list --bootstrap b:1", "walrus"),

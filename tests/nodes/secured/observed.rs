@@ -41,7 +41,7 @@ fn a_user_with_one_prefix_sees_only_that_and_is_told_what_is_missing() -> Result
     ensure!(topic.status == 0 && topic.err.contains("DescribeConfigs"), "{topic:?}");
     let health = stranger().run(&format!("cluster health {flags}"), "")?;
     ensure!(health.printed().contains("user alice"), "{health:?}");
-    stranger().is_denied(&format!("consume shop-orders {flags}"), "", "ask an administrator")
+    stranger().is_denied(&format!("acl list {flags}"), "", "ask an administrator")
 }
 
 #[test]

@@ -123,6 +123,7 @@ mod tests {
     fn example(command: &clap::Command) -> Option<Command> {
         let help = command.get_after_help()?.to_string();
         let lines = help.lines().map(str::trim).filter(|line| line.starts_with("walrusctl "));
+        let lines = lines.filter_map(|line| line.split(['>', '|']).next()).map(str::trim);
         let mut parsed = lines.filter_map(|line| Args::try_parse_from(line.split(' ')).ok());
         parsed.next().map(|args| args.command)
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 use walrus_admin_api::{observed::Fact, printable, snapshot::Snapshot};
 use walrus_admin_client::Client;
+use walrus_kafka_client::{Client as Kafka, Error, ResponseError, Topic};
 
 use super::kafka::{ALLOW, CHECK_ADDRESS, CHECK_LOGIN};
 use crate::{
@@ -16,6 +17,8 @@ use crate::{
 
 /// The observer responds from memory, so asking it often costs the cluster nothing.
 const POLL_EVERY: Duration = Duration::from_millis(200);
+/// How often a topic is asked for again that Kafka may be creating.
+const CREATION_POLLS_MAX: u32 = 10;
 
 const CHECK_BROKERS: &str = "check the address, and that the brokers advertise addresses that can \
     be reached from here; a listener with TLS or SASL needs --client-config FILE";
@@ -76,6 +79,27 @@ pub(super) async fn note_view(client: &Client, console: &Console, facts: &[Fact]
         "this is the view of {}; Kafka hides what it may not describe",
         printable(&observed.viewer)
     ));
+}
+
+/// A topic, which the cluster creates if its settings allow that. Kafka reports a topic as unknown
+/// while it creates it, exactly as if it refused to.
+pub(super) async fn topic_or_created(
+    client: &Client,
+    kafka: &Kafka,
+    name: &str,
+) -> Result<Topic, Error> {
+    let mut polls_left = if client.observer().is_some() { CREATION_POLLS_MAX } else { 0 };
+    loop {
+        match kafka.topic_or_created(name).await {
+            Err(why)
+                if polls_left > 0 && why.code() == Some(ResponseError::UnknownTopicOrPartition) =>
+            {
+                polls_left -= 1;
+                sleep(POLL_EVERY).await;
+            }
+            found => return found,
+        }
+    }
 }
 
 /// Waits until the observer has the offsets of all groups. Kafka before 3.0 reports them for one

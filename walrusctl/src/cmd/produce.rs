@@ -89,7 +89,7 @@ pub(super) async fn run(
     let encoders = Box::pin(encoders(&what, client, console)).await?;
     let mut blocks = open(what.file.as_deref())?;
     let kafka = connect(client, &what.bootstrap).await?;
-    let topic = kafka.topic_or_created(&what.topic).await?;
+    let topic = super::observed::topic_or_created(client, &kafka, &what.topic).await?;
     let writing = Writing { partition: what.partition, compression: what.compression.into() };
     let mut producer = Producer::new(&kafka, topic, writing).await?;
     let is_typed = what.file.is_none() && io::stdin().is_terminal();

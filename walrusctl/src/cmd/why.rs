@@ -95,8 +95,8 @@ async fn watched(
         if why.cause.severity == Severity::Critical {
             break;
         }
-        let new_line = || Progress::new(console, "watching the cluster", seconds);
-        progress.get_or_insert_with(new_line).at(second - 1, "seconds (--watch-for)");
+        let new_line = || Progress::new(console, "watching the cluster, in seconds", seconds);
+        progress.get_or_insert_with(new_line).at(second - 1, "");
         sleep_until(start + duration.min(Duration::from_secs(second))).await;
         if second == seconds || second.is_multiple_of(ASK_AGAIN_SECONDS) {
             why = client.get(path).await?;

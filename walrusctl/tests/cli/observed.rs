@@ -79,7 +79,7 @@ fn each_command_has_its_exit_status_and_a_next_step_for_the_same_cluster() -> Re
         ("topic get order", 3, "did you mean orders?".to_owned()),
         ("consume orders --from 4", 0, "e".to_owned()),
         ("schema list", 2, "no schema registry".to_owned()),
-        ("link assess", 0, "orders".to_owned()),
+        ("link assess", 0, "1 topic and 1 group".to_owned()),
     ] {
         let ran = observe(node, line)?;
         ensure!(ran.status == status && ran.printed().contains(&part), "{line}: {ran:?}");
