@@ -58,7 +58,9 @@ pub(super) fn page(app: &App) -> Page<'_> {
         let side = vec![charts::lag(app, &group.group).rank(2)];
         let mut main = vec![preview(app, group).rank(1)];
         let seen = app.model.group.as_ref().filter(|seen| seen.of == group.group);
-        if let Some(status) = seen.and_then(|seen| seen.known()) {
+        if let Some(status) = seen.and_then(|seen| seen.known())
+            && status.group.gap(Fact::Commits).is_none()
+        {
             main.push(Panel::new("Its partitions", super::group::partitions(app, status)).rank(3));
         }
         page.push(Block::Beside { main, side });

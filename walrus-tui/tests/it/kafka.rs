@@ -170,7 +170,7 @@ fn no_screen_shows_what_only_walrus_knows() {
     let places = [
         (screen(Screen::Overview), "3 brokers"),
         (screen(Screen::Topics), "RECORDS/s"),
-        (screen(Screen::Groups), ">15 min"),
+        (screen(Screen::Groups), ">55 min"),
         (screen(Screen::Timeline), "the console has watched since"),
         (Place::Partitions("orders".to_owned()), "IN SYNC"),
         (partition(), "in sync"),
@@ -210,7 +210,7 @@ fn a_figure_that_lacks_a_permission_is_replaced_by_the_reason() {
     for (place, why) in cases {
         let text = World::at(place, true).text();
         assert!(text.contains(why), "{text}");
-        for figure in ["KiB", "MiB", "15 min"] {
+        for figure in ["KiB", "MiB", "55 min"] {
             assert!(!text.contains(figure), "{figure} is shown:\n{text}");
         }
     }

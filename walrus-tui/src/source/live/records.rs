@@ -1,7 +1,10 @@
 //! Reads the latest records of a partition from the client port. The admin API provides its
 //! address.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
 
 use walrus_admin_client::Client;
 use walrus_kafka_client::{
@@ -9,11 +12,13 @@ use walrus_kafka_client::{
 };
 use walrus_schema_client::{Decoder, Registry};
 
-use super::ANSWER_MAX;
 use crate::{
     model::PartitionName,
     source::latest::{Item, PAGE_BYTES_MAX, PAGE_OFFSETS, Page, ReadError, Reading},
 };
+
+/// The time to connect to the client port of a node, for its response, and for retries.
+const CLIENT_PORT_MAX: Duration = Duration::from_secs(3);
 
 /// What to do next after each kind of error.
 struct Hints {
@@ -80,7 +85,8 @@ pub(super) async fn connect(admin: &Client) -> Result<Kafka, ReadError> {
         let why = "No node advertises a client port that can be reached from here.".to_owned();
         return Err(ReadError { why, next: Some(ON_WALRUS.advertised) });
     }
-    let limits = Limits { connect: ANSWER_MAX, answer: ANSWER_MAX, retry: ANSWER_MAX };
+    let limits =
+        Limits { connect: CLIENT_PORT_MAX, answer: CLIENT_PORT_MAX, retry: CLIENT_PORT_MAX };
     let credentials = admin.credentials();
     let security = Security::new(credentials.tls().cloned(), credentials.login().cloned());
     Ok(Kafka::new(addresses, limits).secured(security))
