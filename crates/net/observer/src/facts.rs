@@ -137,11 +137,6 @@ pub(crate) struct Log {
 }
 
 impl Log {
-    /// The first offset of its oldest open transaction.
-    pub(crate) fn open_at(self) -> Option<Offset> {
-        self.stable.filter(|stable| *stable < self.end)
-    }
-
     /// Where a group with this commit continues.
     pub(crate) fn next(self, committed: Option<Offset>) -> Offset {
         committed.unwrap_or(self.start).max(self.start).min(self.end)

@@ -176,8 +176,10 @@ pub fn holding(hold: &Hold) -> Option<Finding> {
 pub(crate) fn transaction(hold: &Hold) -> String {
     let mut text = match &hold.id {
         Some(id) => format!("transaction {id}"),
-        // An observer that may not read the topic does not learn the producer.
-        None if hold.producer_id < 0 => "a transaction".to_owned(),
+        // An observer that may not read the topic knows only for how long it has seen it.
+        None if hold.producer_id < 0 => {
+            return format!("a transaction, open for at least {}", lasting(hold.for_ms));
+        }
         None => format!("a transaction of producer {}", hold.producer_id),
     };
     if let Some(client) = &hold.client {

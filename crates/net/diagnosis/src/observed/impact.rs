@@ -45,7 +45,9 @@ pub fn impact(
                 list.push(format!("{names} would be offline, for lack of a second replica"));
             }
             Loss::LastInSync => {
-                impact.stops.push(format!("{names} would be offline: no other replica is in sync"));
+                impact.stops.push(format!(
+                    "{names} would be offline: no other replica is in sync and responds"
+                ));
             }
             Loss::Writes => impact.stops.push(format!(
                 "{names} would reject acks=all: too few replicas would be left for \
@@ -62,6 +64,12 @@ pub fn impact(
     }
     if let Some(why) = observed.gap(Fact::Topics) {
         impact.risks.push(format!("there may be topics that were not checked: {why}"));
+    }
+    let silent = observed.brokers.iter().filter(|broker| broker.silent.is_some());
+    for node in silent.map(|broker| broker.node).filter(|node| !nodes.contains(node)) {
+        impact
+            .notes
+            .push(format!("{node} counts as down, because it does not respond to this machine"));
     }
     add_quorum(&mut impact, observed);
     impact.notes.push(format!("this is the view of {}", observed.viewer));

@@ -2,7 +2,7 @@
 
 use walrus_admin_api::{
     finding::{Finding, FindingCode, Object, ObjectKind, Severity, count, lasting, note},
-    group::GroupStatus,
+    group::{GroupStatus, ReadState},
     health::ClusterHealth,
     observed::{Fact, Observed, ObservedBroker},
     snapshot::TopicEntry,
@@ -67,6 +67,10 @@ pub fn group(status: &GroupStatus, viewer: &str, now: TimestampMs) -> Why {
             let next = "start its consumers, unless they assign partitions themselves and commit \
                         rarely, as Flink and Spark do";
             cause.next = Some(next.to_owned());
+            if let Some(lag) = status.items.iter().find(|lag| lag.state == ReadState::PastEnd) {
+                cause.message +=
+                    &format!("; its offset is beyond the end of {}/{}", lag.topic, lag.partition);
+            }
         }
         Some(FindingCode::GroupHeld) => {
             cause.next = status.items.iter().find_map(|lag| lag.held_by.as_ref()).map(ending);

@@ -73,6 +73,8 @@ enum Closed {
     Timeout(&'static str),
     #[error("it uses HTTP, so this is not a client port")]
     Http,
+    #[error("it uses TLS, so the client needs security.protocol=SSL or SASL_SSL")]
+    Tls,
     #[error("a response has an invalid length: {0} bytes")]
     Length(i32),
     #[error("it sent a response without a request")]
@@ -440,6 +442,10 @@ async fn read_frame(reader: &mut (impl AsyncRead + Unpin)) -> Result<Bytes, Clos
     };
     if length.to_be_bytes() == *b"HTTP" {
         return Err(Closed::Http);
+    }
+    // A TLS alert begins with its type and the major version of the protocol.
+    if length.to_be_bytes().starts_with(&[21, 3]) {
+        return Err(Closed::Tls);
     }
     let total = usize::try_from(length).ok().filter(|total| *total <= RESPONSE_BYTES_MAX);
     let total = total.ok_or(Closed::Length(length))?;

@@ -131,7 +131,15 @@ pub(super) fn gaps(facts: &Facts) -> Vec<Gap> {
 fn gap<'a, T: 'a>(fact: Fact, noun: &str, all: impl Iterator<Item = &'a Seen<T>>) -> Option<Gap> {
     let mut missing = all.filter_map(|seen| seen.as_ref().err());
     let first = missing.next()?;
-    Some(Gap { fact, why: format!("{} ({})", first.why, count(1 + missing.count(), noun)) })
+    let why = match (first.cause, missing.count()) {
+        (Cause::Failed, 0) => first.why.to_string(),
+        // An error names its own subject, and the others may have other errors.
+        (Cause::Failed, more) => {
+            format!("{}; and {}", first.why, count(more, &format!("further {noun}")))
+        }
+        (_, more) => format!("{} ({})", first.why, count(1 + more, noun)),
+    };
+    Some(Gap { fact, why })
 }
 
 /// The fields that only a Walrus node knows are zero or empty. `observed` marks them as such.

@@ -192,9 +192,11 @@ impl History {
                 *since = commits.keeps_up_since().max(*since);
             }
         }
+        let is_empty = status.group.members == 0 && status.group.gaps.is_empty();
         for lag in &mut status.items {
             if lag.risk.is_none() {
-                lag.risk = lag::retention_risk(facts, lag);
+                lag.risk =
+                    lag::retention_risk(facts, lag, is_empty && lag.committed_at_ms.is_none());
             }
             let Some(stuck_ms) = lag.stuck_ms else { continue };
             let partition = name(lag);

@@ -85,11 +85,11 @@ fn risk(lag: &PartitionLag, from: Offset, in_ms: u64, setting: Option<&str>) -> 
 
 /// The earliest time at which `retention.ms` deletes the next record of a group that does not gain.
 ///
-/// A short retention is no risk for a group that is only a little behind, so the record must have
-/// used up half of it.
-pub(super) fn retention_risk(facts: &Facts, lag: &PartitionLag) -> Option<Risk> {
+/// A short retention is no risk for a group that commits rarely. So unless the group has stopped,
+/// the record must have used up half of it.
+pub(super) fn retention_risk(facts: &Facts, lag: &PartitionLag, has_stopped: bool) -> Option<Risk> {
     let retention_ms = keeps(facts, &lag.topic)?.ms?;
-    let age_ms = lag.lag_ms.filter(|age_ms| *age_ms >= retention_ms / 2)?;
+    let age_ms = lag.lag_ms.filter(|age_ms| has_stopped || *age_ms >= retention_ms / 2)?;
     let does_not_gain = lag.stuck_ms.is_some() || lag.growing_ms.is_some();
     if lag.state != ReadState::Behind || !does_not_gain {
         return None;

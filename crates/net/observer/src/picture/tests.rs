@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use walrus_admin_api::finding::Severity;
 use walrus_kafka_client::{
-    Broker, ListedGroup, Partition, Topic,
+    Broker, Config, ListedGroup, Partition, Topic,
     survey::{Commit, FirstRecord, Member, Membership, PartitionName},
 };
 use walrus_types::{Offset, TimestampMs, UptimeMs, chance::Chance};
@@ -240,4 +240,39 @@ fn the_timeline_has_the_changes_between_rounds() {
         "group billing has gone back: orders/0 from 9 to 5",
     ];
     assert_eq!(texts, expected);
+}
+
+#[test]
+fn a_consumer_that_keeps_restarting_takes_two_lines_of_the_timeline() {
+    let pictures = watch(60, 2_000, |ms| {
+        let mut facts = facts_at(ms, [healthy(ms, 1_000); 2]);
+        set_member(&mut facts, Some(&ms.to_string()));
+        facts
+    });
+    let of_members = pictures[30].timeline.iter().filter(|line| line.text.starts_with("client"));
+    assert_eq!(of_members.map(|line| line.count).collect::<Vec<_>>(), [30, 30]);
+}
+
+#[test]
+fn retention_is_a_risk_at_once_for_a_stopped_group_and_not_for_one_that_commits_rarely() {
+    for (member, is_risk) in [(None, true), (Some("m"), false)] {
+        let (_, text) = cause(15, |ms| {
+            let mut facts = facts_at(ms, [end_at(BEFORE_MS - 60_000); 2]);
+            let config = |name: &str, value: &str| Config {
+                name: name.into(),
+                value: Some(value.into()),
+                is_set: true,
+            };
+            let configs =
+                vec![config("cleanup.policy", "delete"), config("retention.ms", "600000")];
+            facts.take_configs("orders".into(), Ok(configs));
+            set_member(&mut facts, member);
+            facts
+        });
+        assert_eq!(
+            text.contains("retention may delete unread records in 8 min"),
+            is_risk,
+            "{text}"
+        );
+    }
 }

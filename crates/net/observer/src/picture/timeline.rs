@@ -17,6 +17,8 @@ use super::Picture;
 
 /// The lines of one round, at most, so that one restart of many consumers does not erase the rest.
 const PER_ROUND_MAX: usize = 100;
+/// A client that joins or leaves again within this time gets no further line.
+const REPEAT_MS_MAX: u64 = 60_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Lines {
@@ -88,6 +90,17 @@ impl Lines {
     }
 
     fn add(&mut self, change: Change, at_ms: TimestampMs) {
+        let recent = self.lines.iter_mut().rev().take(PER_ROUND_MAX);
+        let mut recent_joins = recent.filter(|line| {
+            let is_join = line.kind == LineKind::Joined || line.kind == LineKind::Left;
+            is_join && at_ms.since(line.last_at_ms) < REPEAT_MS_MAX
+        });
+        if let Some(same) = recent_joins.find(|line| line.text == change.text) {
+            let repeated = Arc::make_mut(same);
+            repeated.count += 1;
+            repeated.last_at_ms = at_ms;
+            return;
+        }
         if self.lines.len() == LINES_MAX {
             self.forgotten_until = self.lines.pop_front().map(|line| line.at_ms);
         }

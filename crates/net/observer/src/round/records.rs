@@ -7,7 +7,10 @@ use std::{
 };
 
 use futures::future::join_all;
-use walrus_kafka_client::survey::{FirstRecord, PartitionName};
+use walrus_kafka_client::{
+    ResponseError::OffsetOutOfRange,
+    survey::{FirstRecord, PartitionName},
+};
 use walrus_types::Offset;
 
 use super::Asker;
@@ -115,6 +118,10 @@ async fn of_leader(
                 for (partition, result) in each {
                     let Some(position) = named.remove_entry(&partition) else { continue };
                     wanted.retain(|other| *other != position);
+                    // Retention has moved the log start offset since it was asked for.
+                    if result.as_ref().is_err_and(|why| why.code() == Some(OffsetOutOfRange)) {
+                        continue;
+                    }
                     found.push((position, result.map_err(|why| Unseen::of(&why, READ))));
                 }
                 // A denial holds for all offsets of the topic.

@@ -7,7 +7,7 @@ use walrus_kafka_client::survey::{PartitionName, TransactionalId};
 use walrus_types::UptimeMs;
 
 use super::{Asker, for_each};
-use crate::facts::{Facts, Transaction};
+use crate::facts::{Facts, Log, Transaction};
 
 /// Transactions that are looked up in one round, at most.
 const LOOKUPS_MAX: usize = 100;
@@ -63,7 +63,14 @@ pub(super) async fn ask(asker: &Asker, facts: &mut Facts) {
 fn note_open(facts: &mut Facts) {
     let mut before = std::mem::take(&mut facts.transactions);
     for (partition, log) in &facts.logs {
-        let Some(first_offset) = log.as_ref().ok().and_then(|log| log.open_at()) else { continue };
+        let Ok(Log { stable: Some(first_offset), end, .. }) = *log else {
+            // During an election nothing is known, and the transaction may still be open.
+            facts.transactions.extend(before.remove_entry(partition));
+            continue;
+        };
+        if first_offset >= end {
+            continue;
+        }
         let known = before.remove(partition).filter(|open| open.first_offset == first_offset);
         let open = known.unwrap_or(Transaction {
             first_offset,
