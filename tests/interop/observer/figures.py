@@ -8,7 +8,7 @@ import incidents
 import shop
 from kafkas import tool
 from older_kafka import OlderKafka
-from stage import Stage, Tools, by_name, together, warnings
+from stage import Stage, Tools, by_name, statuses, together, warnings
 
 CONSUMER_GROUPS = "consumer.group.ConsumerGroupCommand"
 SHARE_GROUPS = "consumer.group.ShareGroupCommand"
@@ -68,7 +68,7 @@ def check_sizes(stage: Stage, tools: Tools, bootstrap: str) -> None:
     sizes = {(broker["broker"], replica["partition"]): replica["size"]
              for broker in json.loads(printed.splitlines()[-1])["brokers"]
              for directory in broker["logDirs"] for replica in directory["partitions"]}
-    listed = by_name(tools.get("topic list"), "topic")
+    listed = statuses(tools.get("topic list"))
     for topic in ("orders", "trimmed", "unused"):
         largest = {name: max(size for (_, other), size in sizes.items() if other == name)
                    for _, name in sizes if name.startswith(f"{topic}-")}
@@ -131,7 +131,7 @@ def of_older_kafka(stage: Stage, release: str) -> None:
 
 
 def picked(document: Any, *fields: str) -> dict[str, Any]:
-    return {field: document.get(field) for field in fields}
+    return {field: document[field] for field in fields}
 
 
 def of_walrus(stage: Stage) -> None:
@@ -148,7 +148,7 @@ def of_walrus(stage: Stage) -> None:
         stage.same(ours, theirs, line)
 
     compare("group list", lambda groups: [
-        picked(group, "group", "state", "protocol_type", "members", "coordinator", "partitions", "unknown",
+        picked(group, "group", "state", "protocol_type", "members", "coordinator", "partitions",
                "lag_records", "lost_records") for group in groups["items"]])
     for name in ("classic", "consumer", "empty", "share"):
         compare(f"group get {name}", lambda group: [
@@ -157,7 +157,8 @@ def of_walrus(stage: Stage) -> None:
         compare(f"group get {name}", lambda group: [
             picked(member, "member", "client_id", "partitions") for member in group["member_list"]])
     compare("topic list", lambda topics: [
-        picked(topic, "topic", "partitions", "known", "records", "bytes", "keeps") for topic in topics["items"]])
+        picked(topic, "topic", "partitions", "known", "records", "bytes", "keeps")
+        for topic in statuses(topics).values()])
     compare("cluster health", lambda health: picked(health, "verdict", "cluster"))
     compare("impact 1", lambda impact: impact["safe"])
     compare("impact 1 2", lambda impact: impact["safe"])

@@ -5,7 +5,7 @@ import signal
 import brokers
 import shop
 from proxy import Proxy
-from stage import UNREACHABLE, Said, Stage, Tools, by_name, together
+from stage import UNREACHABLE, Said, Stage, Tools, by_name, statuses, together
 
 SLOW_LINK_S = 0.4
 LINES = ["cluster health", "group list -o json", "topic list -o json", "impact 1 -o json", "node list"]
@@ -24,7 +24,7 @@ def check_partial_view(stage: Stage, groups: Said, topics: Said, what: str) -> N
     if group := listed.get("classic"):
         is_marked = group["unknown"] or group.get("gaps")
         stage.check(is_marked or group["lag_records"] == shop.RECORDS - shop.STOP, f"{what}: the lag", group)
-    orders = by_name(topics.document, "topic")["orders"]
+    orders = statuses(topics.document)["orders"]
     stage.same(orders["records"], orders["known"] * shop.RECORDS, f"{what}: the records of the known partitions")
 
 
@@ -38,7 +38,7 @@ def run(stage: Stage) -> None:
         proxy.delay_s = SLOW_LINK_S
     health, groups, topics, *_ = look(tools, "a slow link")
     stage.check(health.status == 0, "a slow link is no fault of the cluster", health)
-    stage.same(by_name(topics.document, "topic")["orders"]["known"], 3, "the partitions behind a slow link")
+    stage.same(statuses(topics.document)["orders"]["known"], 3, "the partitions behind a slow link")
     check_partial_view(stage, groups, topics, "a slow link")
     for proxy in proxies:
         proxy.delay_s = 0

@@ -17,26 +17,25 @@ RARE_COMMIT_S = 300
 @dataclasses.dataclass(frozen=True)
 class Incident:
     group: str
-    #: The codes that are true of it. Walrus must give one of them.
-    codes: Sequence[str]
-    #: Words of the cause on both systems.
-    words: str = ""
-    #: Weaker codes that are true too, and with which Kafka may respond.
-    weaker: Sequence[str] = ()
+    #: The code of its cause on both systems, and words of the message.
+    code: str
+    words: str
+    #: Codes that are true too, and for which only a Walrus node has the evidence.
+    only_on_walrus: Sequence[str] = ()
 
 
-FAILS = Incident("billing", ["group_stuck"], f"stuck at offset {BAD_OFFSET} of")
-HELD = Incident("ledger", ["group_held"], "transaction")
+FAILS = Incident("billing", "group_stuck", f"stuck at offset {BAD_OFFSET} of")
+HELD = Incident("ledger", "group_held", "transaction")
 INCIDENTS = [
     FAILS,
     HELD,
-    Incident("mailer", ["group_stuck", "group_not_committing"], "offset", ["group_not_committing"]),
-    Incident("indexer", ["group_slow"], "too slowly"),
-    Incident("flapper", ["group_rebalancing"], "rebalanced"),
-    Incident("scoring", ["group_slow"], "go to clicks/0"),
-    Incident("archiver", ["group_no_members"], "retention has deleted"),
-    Incident("nightly", ["group_no_members"], "retention deletes unread records in"),
-    Incident("shipping", ["group_up_to_date"]),
+    Incident("mailer", "group_not_committing", f"offset {BAD_OFFSET} of", ["group_stuck", "records_wait"]),
+    Incident("indexer", "group_slow", "too slowly"),
+    Incident("flapper", "group_rebalancing", "rebalanced", ["clients_short_lived"]),
+    Incident("scoring", "group_slow", "go to clicks/0"),
+    Incident("archiver", "group_no_members", "retention has deleted"),
+    Incident("nightly", "group_no_members", "retention deletes unread records in"),
+    Incident("shipping", "group_up_to_date", "up to date"),
 ]
 
 
@@ -54,25 +53,29 @@ def begin_failing_and_held(traffic: Traffic, topic: str = "orders") -> None:
 
 def begin(traffic: Traffic) -> None:
     begin_failing_and_held(traffic)
-    for topic, retention_ms, group in (("audit", 5_000, "archiver"), ("visits", 600_000, "nightly")):
-        traffic.topic(topic, 1, records=5, configs={"retention.ms": str(retention_ms), "segment.ms": "5000"})
+    for topic, retention_s, age_s, group in (("audit", 5, 0, "archiver"), ("visits", 1_800, 1_000, "nightly")):
+        traffic.topic(topic, 1, configs={"retention.ms": str(retention_s * 1000), "segment.ms": "5000"})
+        traffic.fill(topic, 1, 5, age_s)
         traffic.commit(group, topic, [1])
         traffic.keep_writing(topic, [1])
+    traffic.topic("mails", 1, records=BAD_OFFSET + 1)
+    traffic.keep_writing("mails", [1])
     traffic.topic("clicks", 2)
     traffic.keep_writing("clicks", [19, 1])
     for _ in range(2):
         traffic.consume("scoring", "clicks", Habits(seconds_per_record=0.2))
     traffic.consume("shipping", "orders")
-    traffic.consume("mailer", "orders", Habits(hangs_at=BAD_OFFSET))
+    traffic.consume("mailer", "mails", Habits(hangs_at=BAD_OFFSET))
     traffic.consume("indexer", "orders", Habits(seconds_per_record=0.5))
     traffic.consume("flapper", "orders", Habits(lives_s=4))
+    traffic.bench.until(lambda: all(traffic.committed(one.group) for one in INCIDENTS), "each group has committed")
 
 
 def check_cause(stage: Stage, incident: Incident, cause: Any, system: str) -> None:
-    codes = [*incident.codes, *(incident.weaker if system != "Walrus" else ())]
     print(f"  {system:6} {cause['severity']:7} {cause['code']}: {cause['message']}", flush=True)
-    stage.check(cause["code"] in codes and incident.words in cause["message"],
-                f"on {system}, {incident.group} is one of {codes} with {incident.words!r}", cause)
+    is_common = cause["code"] == incident.code and incident.words in cause["message"]
+    stage.check(is_common or (system == "Walrus" and cause["code"] in incident.only_on_walrus),
+                f"on {system}, {incident.group} is {incident.code} with {incident.words!r}", cause)
 
 
 def on_both_systems(stage: Stage) -> None:
@@ -84,7 +87,7 @@ def on_both_systems(stage: Stage) -> None:
     for incident, why in zip(INCIDENTS, seen, strict=True):
         check_cause(stage, incident, on_walrus.get(f"why group {incident.group}")["cause"], "Walrus")
         check_cause(stage, incident, why["cause"], "Kafka")
-        console.shows(f"/why/group/{incident.group}", incident.words or "up to date", "the console has the same cause")
+        console.shows(f"/why/group/{incident.group}", incident.words, "the console has the same cause")
     stuck = f"stuck at offset {BAD_OFFSET}"
     console.shows("/", stuck, "the overview has the stuck group")
     lines = [f"why {FAILS.group}", "why", f"why {HELD.group}", "cluster health", "group list", "impact 2"]

@@ -13,7 +13,7 @@ from confluent_kafka.admin import (AclBinding, AclOperation, AclPermissionType, 
 import brokers
 import shop
 from moving import SECURED
-from stage import FORBIDDEN, NOT_FOUND, UNREACHABLE, Stage, Tools, by_name
+from stage import FORBIDDEN, NOT_FOUND, UNREACHABLE, Stage, Tools, by_name, statuses
 from traffic import Traffic
 
 PASSWORD = "for-tests-only"
@@ -79,7 +79,7 @@ def check_viewer(stage: Stage, tools: Tools, login: str) -> None:
 
 
 def check_team(stage: Stage, tools: Tools) -> None:
-    groups, topics = by_name(tools.get("group list"), "group"), by_name(tools.get("topic list"), "topic")
+    groups, topics = by_name(tools.get("group list"), "group"), statuses(tools.get("topic list"))
     stage.same((list(groups), list(topics)), (["team-billing"], ["team-orders"]), "what the team sees")
     group, topic = groups["team-billing"], topics["team-orders"]
     stage.same((group["lag_records"], group.get("lag_ms_is_minimum")), (3, True), "the lag without reading")
@@ -91,7 +91,7 @@ def check_team(stage: Stage, tools: Tools) -> None:
     stage.check("team" in impact.output, "impact names whose view it is", impact)
     for line in ("why classic", "why group classic", "group get classic", "topic describe orders"):
         said = tools.ctl(line)
-        stage.check(said.status in (NOT_FOUND, FORBIDDEN) and re.search("describe|permission", said.errors, re.I),
+        stage.check(said.status in (NOT_FOUND, FORBIDDEN) and re.search("user team|not allowed", said.errors),
                     "a hidden object is not simply said to be absent", said)
     for line in ("group list", "topic list", "node list", "group get team-billing", "topic describe team-orders"):
         said = tools.ctl(line)

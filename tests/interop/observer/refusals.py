@@ -7,12 +7,12 @@ from typing import Any
 
 import shop
 from proxy import Manner, Proxy
-from stage import Said, Stage, Tools, together
+from stage import UNHEALTHY, Said, Stage, Tools, together
 
 LINES = ["cluster health", "group list", "topic list", "node list"]
 #: Each screen, and a word that it has if it is not empty.
 SCREENS = {"--screen groups": "classic", "--screen topics": "orders", "--group classic": "orders"}
-REASON = re.compile(r"permission|needs |may not|not allowed|denied|authoriz|support|closed|respond|refus", re.I)
+REASON = re.compile(r"permission|needs |not allowed|denied|authoriz|support|closed|respond|refus", re.I)
 #: A console watches for this long, and may ask for what it is denied only once.
 DENIED_WATCH_S = 10
 
@@ -29,8 +29,9 @@ def facts(groups: Said, topics: Said) -> tuple[Facts, set[str]]:
         if not said.document.get("missing") and not REASON.search(said.errors):
             complete.add(kind)
         for item in said.document["items"]:
-            fields = known_of_group(item) if kind == "group" else known_of_topic(item)
-            known |= {f"{kind} {item[kind]} {field}": item[field] for field in [kind, *fields]}
+            figures = item.get("status", item)
+            fields = known_of_group(figures) if kind == "group" else known_of_topic(figures)
+            known |= {f"{kind} {item[kind]} {field}": figures[field] for field in [kind, *fields]}
     return known, complete
 
 
@@ -41,6 +42,8 @@ def known_of_group(group: Any) -> list[str]:
 
 
 def known_of_topic(topic: Any) -> list[str]:
+    if "known" not in topic:
+        return []
     unmeasured = topic.get("unmeasured", {})
     fields = [] if "configs" in unmeasured else ["keeps"]
     if topic["known"] == topic["partitions"]:
@@ -60,8 +63,11 @@ def check_refusal(stage: Stage, tools: Tools, truth: Facts, what: str) -> None:
         lacking = [name for name in truth.keys() - known.keys() if name.startswith(kind) and name.endswith(kind)]
         stage.check(not lacking, f"{what}: a list that lacks a {kind} says so", lacking)
     if known != truth and health.status == 0:
-        codes = [finding["code"] for finding in health.document["findings"]]
-        stage.check("not_visible" in codes, f"{what}: the health check says what it has not seen", health)
+        # One note is always there, because a single round does not show whether groups are stuck.
+        gaps = [finding for finding in health.document["findings"]
+                if finding["code"] == "not_visible" and finding["subject"] != "groups"]
+        stage.check(gaps, f"{what}: the health check says what it has not seen", health)
+    stage.check(health.status != UNHEALTHY, f"{what}: a refusal is no fault of the cluster", health)
     for word, said in zip(SCREENS.values(), together(tools.screen, SCREENS), strict=True):
         stage.check(word in said.output or REASON.search(said.text), f"{what}: an empty screen has a reason", said)
 

@@ -1,9 +1,8 @@
 """Faults that users have reported of other consoles, and clusters that change while they are watched."""
 
-import time
-
 from bench import PATIENCE_S
-from stage import Stage, Tools, by_name, together
+from kafkas import Kafkas
+from stage import Console, Stage, Tools, by_name, together
 from traffic import Habits, Traffic
 
 HOUR_S = 3_600
@@ -50,15 +49,21 @@ def reports(stage: Stage) -> None:
 
 
 def changes(stage: Stage) -> None:
-    """Two consoles watch all the time."""
+    """Three consoles watch all the time: one records in a terminal, and two serve browsers."""
     kafka = stage.kafkas()
     traffic = stage.start(kafka)
-    admin = traffic.bench.admin
     traffic.topic("orders", 3, records=700, configs={"retention.ms": str(2 * HOUR_S * 1000)})
     traffic.commit("billing", "orders", [100, 700, 700])
     tools = stage.observing(kafka.for_tools)
     recording = stage.directory / "night.rec"
-    consoles = [tools.console("--record", recording), tools.console()]
+    with tools.recording(recording):
+        change(stage, kafka, traffic, [tools.console(), tools.console()])
+    replayed = Tools(stage, ["replay", str(recording)]).screen("--screen groups")
+    stage.check("billing" in replayed.output, "the recording has the groups", replayed)
+
+
+def change(stage: Stage, kafka: Kafkas, traffic: Traffic, consoles: list[Console]) -> None:
+    admin = traffic.bench.admin
 
     def both_show(path: str, pattern: str, rule: str) -> None:
         for console in consoles:
@@ -82,8 +87,3 @@ def changes(stage: Stage) -> None:
     traffic.commit("billing", "orders", [21, 50])
     both_show("/groups", r"billing.* 29\b", "the console continues after a restart of the broker")
     consoles[0].page("/timeline")
-    time.sleep(2)
-    consoles[0].process.terminate()
-    consoles[0].process.wait(PATIENCE_S)
-    replayed = Tools(stage, ["replay", str(recording)]).screen("--screen groups")
-    stage.check("billing" in replayed.output, "the recording has the groups", replayed)

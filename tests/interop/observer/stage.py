@@ -6,16 +6,19 @@ import dataclasses
 import html
 import http.cookiejar
 import json
+import os
 import pathlib
+import pty
 import re
 import select
 import shlex
 import subprocess
+import termios
 import threading
 import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 import brokers
@@ -28,6 +31,7 @@ WALRUS = ("storage: {wal-ring-bytes: 64MiB, hot-tail-bytes: 16MiB}\nsegments: {c
           "groups: {offsets-partitions: 3, initial-delay-ms: 0}\ntransactions: {partitions: 3}\n")
 #: Exit statuses of walrusctl.
 NOT_FOUND, FORBIDDEN, UNREACHABLE, UNHEALTHY = 3, 4, 5, 7
+CTRL_C = b"\x03"
 
 
 @dataclasses.dataclass
@@ -132,8 +136,33 @@ class Tools:
     def screen(self, line: str = "") -> Said:
         return self.run(brokers.cargo_program("walrus-tui"), f"--once --size 160x50 {line}")
 
-    def console(self, *flags: brokers.Word) -> "Console":
-        return Console(self.stage, [*self.flags, *map(str, flags)])
+    @contextlib.contextmanager
+    def recording(self, file: pathlib.Path) -> Iterator[None]:
+        """The console runs in a terminal meanwhile."""
+        ours, theirs = pty.openpty()
+        termios.tcsetwinsize(theirs, (40, 120))
+        command: list[brokers.Word] = [brokers.cargo_program("walrus-tui"), *self.flags, "--record", file]
+        process = subprocess.Popen(command, stdin=theirs, stdout=theirs, stderr=theirs, start_new_session=True,
+                                   env={**self.stage.environment, "TERM": "xterm"})
+        os.close(theirs)
+
+        def drain() -> None:
+            with contextlib.suppress(OSError):
+                while os.read(ours, 1 << 16):
+                    pass
+
+        threading.Thread(target=drain, daemon=True).start()
+        try:
+            yield
+            os.write(ours, CTRL_C)
+            self.stage.same(process.wait(PATIENCE_S), 0, "the exit status of the console")
+        finally:
+            process.kill()
+            process.wait()
+            os.close(ours)
+
+    def console(self) -> "Console":
+        return Console(self.stage, self.flags)
 
 
 class Console:
@@ -141,9 +170,10 @@ class Console:
 
     def __init__(self, stage: Stage, flags: list[str]) -> None:
         self.stage = stage
-        self.process = subprocess.Popen([brokers.cargo_program("walrus-tui"), *flags, "--web", "127.0.0.1:0"],
-                                        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
-                                        env=stage.environment)
+        with open(stage.directory / "consoles.log", "a") as errors:
+            self.process = subprocess.Popen([brokers.cargo_program("walrus-tui"), *flags, "--web", "127.0.0.1:0"],
+                                            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=errors,
+                                            text=True, env=stage.environment)
         stage.callback(self.end)
         assert self.process.stdout and select.select([self.process.stdout], [], [], PATIENCE_S)[0], "no URL"
         self.origin, _, login = self.process.stdout.readline().strip().rpartition("/")
@@ -166,6 +196,7 @@ class Console:
     def page(self, path: str) -> str:
         """Its words, with a line for each row of a table."""
         source = re.sub(r"(?s)<(script|style|svg|head)\b.*?</\1>", "", self.source(path))
+        source = re.sub(r"<div[^>]* hidden[^>]*>[^<]*</div>", "", source)
         rows = re.split(r"</(?:tr|p|h\d|li|section|nav|header)>", source)
         lines = (" ".join(html.unescape(re.sub(r"<[^>]*>", " ", row)).split()) for row in rows)
         text = "\n".join(line for line in lines if line)
@@ -190,6 +221,11 @@ def together(work: Callable[[brokers.T], Any], inputs: Iterable[brokers.T]) -> l
 
 def by_name(document: Any, key: str) -> dict[Any, Any]:
     return {item[key]: item for item in document["items"]}
+
+
+def statuses(topics: Any) -> dict[str, Any]:
+    """The figures in the output of `topic list`."""
+    return {item["topic"]: item["status"] for item in topics["items"] if "status" in item}
 
 
 def warnings(health: Any) -> list[Any]:
