@@ -27,7 +27,9 @@ FOLDER = "kafka/protocol/schemas/resources/"
 GUARD = pathlib.Path(__file__).resolve().parent.parent / "src" / "guard"
 # The responses that walrus-kafka decodes, by key.
 RESPONSES = {0, 1, 2, 3, 8, 9, 10, 15, 16, 17, 18, 19, 20, 21, 22, 27, 29, 30, 31, 32, 35, 36, 37, 42,
-             43, 44, 45, 47, 48, 49, 50, 51, 55, 61, 65, 66, 69, 76, 77, 78, 79, 88, 89, 90, 91}
+             43, 44, 45, 47, 48, 49, 50, 51, 55, 61, 76, 78, 79, 88, 90, 91}
+# Those that only the observer of Kafka clusters decodes.
+OBSERVED = {65, 66, 69, 77, 89}
 FIXED = {"bool": 1, "int8": 1, "int16": 2, "uint16": 2, "int32": 4, "uint32": 4,
          "int64": 8, "float64": 8, "uuid": 16}
 FOREVER = 32767
@@ -357,11 +359,13 @@ def main():
     messages = [parse(text) for text in definitions(given.source)] + OWN
     add_versions_of_kafka_4_4(messages)
     responses = [message for message in messages if message.get("apiKey") in RESPONSES]
+    observed = [message for message in messages if message.get("apiKey") in OBSERVED]
     tables = {
         GUARD / "table.rs": table(messages, "request", "SHAPES", "the requests that Walrus serves"),
         GUARD / "absent.rs": table(ABSENT, "request", "ABSENT", "the requests that Walrus only rejects"),
         GUARD / "responses.rs":
             table(responses, "response", "RESPONSES", "the responses that Walrus reads"),
+        GUARD / "observed.rs": table(observed, "response", "OBSERVED", "the responses that the observer reads"),
     }
     for path, text in tables.items():
         if not given.check:

@@ -18,6 +18,7 @@
 //! `request.rs`.
 
 mod absent;
+mod observed;
 mod responses;
 mod shape;
 mod table;
@@ -113,8 +114,9 @@ pub fn check(key: i16, version: i16, body: &[u8]) -> Option<Result<usize, GuardE
 /// [`GuardError`], for the first problem.
 #[must_use]
 pub fn check_response(key: i16, version: i16, body: &[u8]) -> Option<Result<usize, GuardError>> {
-    let at = responses::RESPONSES.binary_search_by_key(&key, |shape| shape.key).ok()?;
-    Some(walk(responses::RESPONSES.get(at)?, version, body, RESPONSE_ELEMENTS_MAX))
+    let shape =
+        responses::RESPONSES.iter().chain(observed::OBSERVED).find(|shape| shape.key == key)?;
+    Some(walk(shape, version, body, RESPONSE_ELEMENTS_MAX))
 }
 
 fn walk(

@@ -435,58 +435,6 @@ pub(super) static RESPONSES: &[Shape] = &[
                     Field("LastTimestamp", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
                     Field("CoordinatorEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
                     Field("CurrentTxnStartOffset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8))])))])))])))] },
-    Shape { key: 65, name: "DescribeTransactions", versions: Span(0, 0), flexible: 0, fields: &[
-        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-        Field("TransactionStates", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-            Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-            Field("TransactionalId", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("TransactionState", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("TransactionTimeoutMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-            Field("TransactionStartTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
-            Field("ProducerId", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
-            Field("ProducerEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-            Field("Topics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                Field("Topic", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))])))] },
-    Shape { key: 66, name: "ListTransactions", versions: Span(0, 2), flexible: 0, fields: &[
-        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-        Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-        Field("UnknownStateFilters", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
-        Field("TransactionStates", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-            Field("TransactionalId", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("ProducerId", Span(0, FOREVER), NEVER, None, Kind::Fixed(8)),
-            Field("TransactionState", Span(0, FOREVER), NEVER, None, Kind::String)])))] },
-    Shape { key: 69, name: "ConsumerGroupDescribe", versions: Span(0, 1), flexible: 0, fields: &[
-        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-        Field("Groups", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-            Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-            Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-            Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("GroupState", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("GroupEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-            Field("AssignmentEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-            Field("AssignorName", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("Members", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                Field("MemberId", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("InstanceId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-                Field("RackId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-                Field("MemberEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                Field("ClientId", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("ClientHost", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("SubscribedTopicNames", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
-                Field("SubscribedTopicRegex", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-                Field("Assignment", Span(0, FOREVER), NEVER, None, Kind::Struct(&[
-                    Field("TopicPartitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                        Field("TopicId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),
-                        Field("TopicName", Span(0, FOREVER), NEVER, None, Kind::String),
-                        Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))])),
-                Field("TargetAssignment", Span(0, FOREVER), NEVER, None, Kind::Struct(&[
-                    Field("TopicPartitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                        Field("TopicId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),
-                        Field("TopicName", Span(0, FOREVER), NEVER, None, Kind::String),
-                        Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))])),
-                Field("MemberType", Span(1, FOREVER), NEVER, None, Kind::Fixed(1))]))),
-            Field("AuthorizedOperations", Span(0, FOREVER), NEVER, None, Kind::Fixed(4))])))] },
     Shape { key: 76, name: "ShareGroupHeartbeat", versions: Span(1, 1), flexible: 0, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
@@ -498,29 +446,6 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("TopicPartitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("TopicId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),
                 Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))]))] },
-    Shape { key: 77, name: "ShareGroupDescribe", versions: Span(1, 1), flexible: 0, fields: &[
-        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-        Field("Groups", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-            Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-            Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-            Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("GroupState", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("GroupEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-            Field("AssignmentEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-            Field("AssignorName", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("Members", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                Field("MemberId", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("RackId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-                Field("MemberEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                Field("ClientId", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("ClientHost", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("SubscribedTopicNames", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
-                Field("Assignment", Span(0, FOREVER), NEVER, None, Kind::Struct(&[
-                    Field("TopicPartitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                        Field("TopicId", Span(0, FOREVER), NEVER, None, Kind::Fixed(16)),
-                        Field("TopicName", Span(0, FOREVER), NEVER, None, Kind::String),
-                        Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))]))]))),
-            Field("AuthorizedOperations", Span(0, FOREVER), NEVER, None, Kind::Fixed(4))])))] },
     Shape { key: 78, name: "ShareFetch", versions: Span(1, 2), flexible: 0, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
@@ -600,80 +525,6 @@ pub(super) static RESPONSES: &[Shape] = &[
             Field("StandbyPartitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
                 Field("Topic", Span(0, FOREVER), NEVER, None, Kind::String),
                 Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))])))] },
-    Shape { key: 89, name: "StreamsGroupDescribe", versions: Span(0, 0), flexible: 0, fields: &[
-        Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-        Field("Groups", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-            Field("ErrorCode", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-            Field("ErrorMessage", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-            Field("GroupId", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("GroupState", Span(0, FOREVER), NEVER, None, Kind::String),
-            Field("GroupEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-            Field("AssignmentEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-            Field("Topology", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Struct(&[
-                Field("Epoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                Field("Subtopologies", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Array(&Kind::Struct(&[
-                    Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
-                    Field("SourceTopics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
-                    Field("RepartitionSinkTopics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::String)),
-                    Field("StateChangelogTopics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                        Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
-                        Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                        Field("ReplicationFactor", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-                        Field("TopicConfigs", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                            Field("Key", Span(0, FOREVER), NEVER, None, Kind::String),
-                            Field("Value", Span(0, FOREVER), NEVER, None, Kind::String)])))]))),
-                    Field("RepartitionSourceTopics", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                        Field("Name", Span(0, FOREVER), NEVER, None, Kind::String),
-                        Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                        Field("ReplicationFactor", Span(0, FOREVER), NEVER, None, Kind::Fixed(2)),
-                        Field("TopicConfigs", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                            Field("Key", Span(0, FOREVER), NEVER, None, Kind::String),
-                            Field("Value", Span(0, FOREVER), NEVER, None, Kind::String)])))])))])))])),
-            Field("Members", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                Field("MemberId", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("MemberEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                Field("InstanceId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-                Field("RackId", Span(0, FOREVER), Span(0, FOREVER), None, Kind::String),
-                Field("ClientId", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("ClientHost", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("TopologyEpoch", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                Field("ProcessId", Span(0, FOREVER), NEVER, None, Kind::String),
-                Field("UserEndpoint", Span(0, FOREVER), Span(0, FOREVER), None, Kind::Struct(&[
-                    Field("Host", Span(0, FOREVER), NEVER, None, Kind::String),
-                    Field("Port", Span(0, FOREVER), NEVER, None, Kind::Fixed(2))])),
-                Field("ClientTags", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                    Field("Key", Span(0, FOREVER), NEVER, None, Kind::String),
-                    Field("Value", Span(0, FOREVER), NEVER, None, Kind::String)]))),
-                Field("TaskOffsets", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                    Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
-                    Field("Partition", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                    Field("Offset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8))]))),
-                Field("TaskEndOffsets", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                    Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
-                    Field("Partition", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
-                    Field("Offset", Span(0, FOREVER), NEVER, None, Kind::Fixed(8))]))),
-                Field("Assignment", Span(0, FOREVER), NEVER, None, Kind::Struct(&[
-                    Field("ActiveTasks", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                        Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
-                        Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
-                    Field("StandbyTasks", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                        Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
-                        Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
-                    Field("WarmupTasks", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                        Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
-                        Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))])),
-                Field("TargetAssignment", Span(0, FOREVER), NEVER, None, Kind::Struct(&[
-                    Field("ActiveTasks", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                        Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
-                        Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
-                    Field("StandbyTasks", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                        Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
-                        Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))]))),
-                    Field("WarmupTasks", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[
-                        Field("SubtopologyId", Span(0, FOREVER), NEVER, None, Kind::String),
-                        Field("Partitions", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Fixed(4)))])))])),
-                Field("IsClassic", Span(0, FOREVER), NEVER, None, Kind::Fixed(1))]))),
-            Field("AuthorizedOperations", Span(0, FOREVER), NEVER, None, Kind::Fixed(4))])))] },
     Shape { key: 90, name: "DescribeShareGroupOffsets", versions: Span(0, 1), flexible: 0, fields: &[
         Field("ThrottleTimeMs", Span(0, FOREVER), NEVER, None, Kind::Fixed(4)),
         Field("Groups", Span(0, FOREVER), NEVER, None, Kind::Array(&Kind::Struct(&[

@@ -9,6 +9,8 @@
 #[path = "../../src/guard/absent.rs"]
 mod absent;
 mod decoders;
+#[path = "../../src/guard/observed.rs"]
+mod observed;
 #[path = "../../src/guard/responses.rs"]
 mod responses;
 mod sample;
@@ -135,7 +137,7 @@ fn response_lengths_are_checked_against_the_remaining_bytes() {
     let _alone = alone();
     let seed = seeds::one();
     let mut rng = StdRng::seed_from_u64(seed);
-    for shape in responses::RESPONSES {
+    for shape in responses::RESPONSES.iter().chain(observed::OBSERVED) {
         let key = shape.key;
         let decoded = decoders::of(key).versions;
         for version in shape.versions.0.max(decoded.min)..=shape.versions.1.min(decoded.max) {

@@ -57,7 +57,6 @@ const fn cluster(operation: Operation) -> Needs {
 }
 
 /// What `api` needs.
-#[expect(clippy::too_many_lines, reason = "a table, with a row for each API")]
 pub(crate) const fn needs(api: Api) -> Needs {
     match api {
         Api::Produce => Needs { transactional_id: Some(O::Write), ..topic(O::Write) },
@@ -67,10 +66,8 @@ pub(crate) const fn needs(api: Api) -> Needs {
         }
         // Creating a missing topic is checked like CreateTopics.
         Api::Metadata => topic(O::Describe),
-        Api::ShareFetch
-        | Api::ShareAcknowledge
-        | Api::AlterShareGroupOffsets
-        | Api::OffsetCommit => group_and_topic(O::Read, O::Read),
+        Api::ShareFetch | Api::ShareAcknowledge => group_and_topic(O::Read, O::Read),
+        Api::AlterShareGroupOffsets | Api::OffsetCommit => group_and_topic(O::Read, O::Read),
         // The versions for brokers need the permission on the cluster, and no other.
         Api::AddPartitionsToTxn => Needs {
             transactional_id: Some(O::Write),
@@ -84,11 +81,8 @@ pub(crate) const fn needs(api: Api) -> Needs {
         }
         Api::OffsetFetch => group_and_topic(O::Describe, O::Describe),
         Api::FindCoordinator => Needs { transactional_id: Some(O::Describe), ..group(O::Describe) },
-        Api::JoinGroup
-        | Api::SyncGroup
-        | Api::Heartbeat
-        | Api::LeaveGroup
-        | Api::StreamsGroupTopologyDescriptionUpdate => group(O::Read),
+        Api::JoinGroup | Api::SyncGroup | Api::Heartbeat | Api::LeaveGroup => group(O::Read),
+        Api::StreamsGroupTopologyDescriptionUpdate => group(O::Read),
         Api::ShareGroupHeartbeat | Api::StreamsGroupHeartbeat | Api::ConsumerGroupHeartbeat => {
             group_and_topic(O::Read, O::Describe)
         }
@@ -113,23 +107,14 @@ pub(crate) const fn needs(api: Api) -> Needs {
         Api::AlterConfigs | Api::IncrementalAlterConfigs => config(O::AlterConfigs),
         Api::ListConfigResources | Api::DescribeClientQuotas => cluster(O::DescribeConfigs),
         Api::AlterClientQuotas => cluster(O::AlterConfigs),
-        Api::DescribeAcls
-        | Api::DescribeUserScramCredentials
-        | Api::DescribeQuorum
-        | Api::ListPartitionReassignments
-        | Api::DescribeLogDirs => cluster(O::Describe),
-        Api::CreateAcls
-        | Api::DeleteAcls
-        | Api::AlterUserScramCredentials
-        | Api::AlterPartitionReassignments
-        | Api::ElectLeaders
-        | Api::UpdateFeatures
-        | Api::WriteTxnMarkers
-        | Api::AlterReplicaLogDirs
-        | Api::AddRaftVoter
-        | Api::RemoveRaftVoter
-        | Api::UnregisterController
-        | Api::UnregisterBroker => cluster(O::Alter),
+        Api::DescribeAcls | Api::DescribeUserScramCredentials => cluster(O::Describe),
+        Api::ListPartitionReassignments | Api::DescribeLogDirs => cluster(O::Describe),
+        Api::DescribeQuorum => cluster(O::Describe),
+        Api::CreateAcls | Api::DeleteAcls | Api::AlterUserScramCredentials => cluster(O::Alter),
+        Api::AlterPartitionReassignments | Api::AlterReplicaLogDirs => cluster(O::Alter),
+        Api::ElectLeaders | Api::UpdateFeatures | Api::WriteTxnMarkers => cluster(O::Alter),
+        Api::AddRaftVoter | Api::RemoveRaftVoter => cluster(O::Alter),
+        Api::UnregisterController | Api::UnregisterBroker => cluster(O::Alter),
         Api::InitializeShareGroupState
         | Api::ReadShareGroupState
         | Api::WriteShareGroupState
@@ -139,15 +124,9 @@ pub(crate) const fn needs(api: Api) -> Needs {
             Needs { transactional_id: Some(O::Describe), ..topic(O::Describe) }
         }
         Api::ListTransactions => Needs { transactional_id: Some(O::Describe), ..NOTHING },
-        Api::ApiVersions
-        | Api::SaslHandshake
-        | Api::SaslAuthenticate
-        | Api::DescribeCluster
-        | Api::GetTelemetrySubscriptions
-        | Api::CreateDelegationToken
-        | Api::RenewDelegationToken
-        | Api::ExpireDelegationToken
-        | Api::DescribeDelegationToken
-        | Api::PushTelemetry => NOTHING,
+        Api::ApiVersions | Api::SaslHandshake | Api::SaslAuthenticate => NOTHING,
+        Api::DescribeCluster | Api::GetTelemetrySubscriptions | Api::PushTelemetry => NOTHING,
+        Api::CreateDelegationToken | Api::DescribeDelegationToken => NOTHING,
+        Api::RenewDelegationToken | Api::ExpireDelegationToken => NOTHING,
     }
 }
