@@ -54,6 +54,10 @@ pub(super) async fn list(client: &Client, console: &Console) -> Result<(), Failu
         console
             .note(format_args!("the groups of {} are not listed: {}", missing.node, missing.why));
     }
+    if all.items.iter().any(|group| group.lag_ms_is_minimum) {
+        console
+            .note("? and > in BEHIND: the next record was not read; try walrusctl group get NAME");
+    }
     let facts = [Fact::Groups, Fact::Members, Fact::Commits, Fact::Offsets, Fact::Records];
     observed::note_view(client, console, &facts).await;
     Ok(())
@@ -106,6 +110,10 @@ fn risk_text(risk: &Risk, group: &GroupSummary) -> String {
     match in_ms {
         0 if group.lost_records > 0 => {
             format!("retention has deleted {} unread", count(group.lost_records, "record"))
+        }
+        // Only Kafka reports no bytes. It deletes whole segments, and does not say where they end.
+        ms if group.lag_bytes.is_none() => {
+            format!("{topic}/{partition} from offset {from}: deleted in {} or later", age(*ms))
         }
         0 => format!("{topic}/{partition} from offset {from}: deleted now"),
         ms => format!("{topic}/{partition} from offset {from}: deleted in {}", age(*ms)),
@@ -233,7 +241,7 @@ fn partitions_text(status: &GroupStatus) -> String {
     };
     let mut unfilled = Vec::new();
     if status.watched_ms.is_some() {
-        unfilled.push("BYTES");
+        unfilled.extend(["BYTES", "DELETED IN"]);
         // A rate needs two rounds of the observer.
         if status.items.iter().all(|lag| lag.reads_per_s.is_none() && lag.appends_per_s.is_none()) {
             unfilled.extend(["READS/S", "APPENDS/S"]);

@@ -83,6 +83,7 @@ impl Fact {
 
 /// Facts of one kind that are missing, wholly or in part.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = ObservedGap)]
 pub struct Gap {
     pub fact: Fact,
     /// The permission that is needed, or the error.

@@ -38,6 +38,8 @@ pub(crate) struct Unseen {
 pub(crate) enum Cause {
     Denied,
     Unsupported,
+    /// The connection was closed, which says nothing about the cluster.
+    Closed,
     /// The next round may succeed.
     Failed,
 }
@@ -70,6 +72,7 @@ impl Unseen {
                 why: format!("needs the permission {permission}").into(),
                 cause: Cause::Denied,
             },
+            (Error::Lost { .. }, _) => Self { why: error.to_string().into(), cause: Cause::Closed },
             _ => Self::failed(&error.to_string()),
         }
     }
@@ -107,7 +110,7 @@ impl<K: Ord, V> Kept<K, V> {
         K: Borrow<Q>,
     {
         match self.0.get(key) {
-            None | Some((_, Err(Unseen { cause: Cause::Failed, .. }))) => true,
+            None | Some((_, Err(Unseen { cause: Cause::Failed | Cause::Closed, .. }))) => true,
             Some((at, Ok(_))) => now.since(*at) >= fresh_ms,
             Some((at, Err(_))) => now.since(*at) >= DENIED_MS,
         }
@@ -168,6 +171,8 @@ pub(crate) struct Facts {
     pub(crate) brokers: Vec<Broker>,
     /// Ordered by name.
     pub(crate) topics: Vec<Topic>,
+    /// The topics for which Metadata has only an error.
+    pub(crate) failed_topics: Vec<String>,
     /// When this round began.
     pub(crate) round: UptimeMs,
     /// The brokers that have not responded in this round, and why.
@@ -195,7 +200,11 @@ pub(crate) struct Facts {
 impl Facts {
     /// Takes the metadata of a new round, and forgets what is gone or was created again.
     pub(crate) fn take_metadata(&mut self, overview: Overview, topics: Vec<Topic>) {
-        let before = std::mem::replace(&mut self.topics, topics);
+        // Each topic has a partition, so the entry of one without any is an error.
+        let (failed, described): (Vec<Topic>, Vec<Topic>) =
+            topics.into_iter().partition(|topic| topic.partitions.is_empty());
+        self.failed_topics = failed.into_iter().map(|topic| topic.name).collect();
+        let before = std::mem::replace(&mut self.topics, described);
         let is_same = |name: &str| {
             let ids = find(&before, name).zip(find(&self.topics, name));
             ids.is_some_and(|(was, is)| was.id == is.id)

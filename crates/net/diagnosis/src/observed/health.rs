@@ -142,5 +142,5 @@ fn of_quorum(quorum: &ObservedQuorum) -> Option<Finding> {
     } else {
         warning(FindingCode::NodeUnreachable, first, "the metadata quorum lacks a voter")
     };
-    Some(found.because(format!("its leader has not heard from {silent}")).next(next))
+    Some(found.because(format!("its leader has received no fetch from {silent}")).next(next))
 }

@@ -302,7 +302,7 @@ impl Inquiry<'_> {
             what += ": its consumer commits this offset again and again";
         } else if worst.others_advance {
             what += ": its consumer commits its other partitions, so it fails or hangs at this \
-                     record, or has paused the partition";
+                     record, or has paused the partition, or collects records before it commits";
         } else if worst.queue.is_none() {
             what += ": its consumer fails or hangs at this record, or has paused the partition";
         }

@@ -10,6 +10,7 @@ use walrus_admin_api::{
         Fact, Gap, LogDir, NO_LEADER, NO_MINIMUM, Observed, ObservedBroker, ObservedQuorum,
     },
     snapshot::{NodeEntry, PartitionEntry, Snapshot, TopicEntry},
+    topic::listed,
 };
 use walrus_kafka_client::{Topic, survey::LogDirectory};
 use walrus_types::{BrokerEpoch, Epoch, NodeId, Offset, PartitionIndex, StorageId, TimestampMs};
@@ -38,7 +39,7 @@ pub(super) fn brokers(facts: &Facts, before: Option<&Observed>) -> Vec<ObservedB
     let mut brokers = BTreeMap::new();
     for broker in &facts.brokers {
         let directories = facts.directories.get(&broker.id).and_then(|seen| seen.as_ref().ok());
-        let listed = ObservedBroker {
+        let running = ObservedBroker {
             is_listed: true,
             address: Some(format!("{}:{}", broker.host, broker.port)),
             rack: broker.rack.clone(),
@@ -46,7 +47,7 @@ pub(super) fn brokers(facts: &Facts, before: Option<&Observed>) -> Vec<ObservedB
             log_dirs: directories.into_iter().flatten().map(log_dir).collect(),
             ..unlisted(broker.id)
         };
-        brokers.insert(broker.id, listed);
+        brokers.insert(broker.id, running);
     }
     for partition in facts.topics.iter().flat_map(|topic| &topic.partitions) {
         for id in &partition.replicas {
@@ -95,14 +96,16 @@ pub(super) fn quorum(facts: &Facts) -> Option<ObservedQuorum> {
 pub(super) fn gaps(facts: &Facts) -> Vec<Gap> {
     let mut gaps = Vec::new();
     let directories = || facts.directories.iter().map(|(_, seen)| seen);
-    let is_denied = |seen: &Seen<_>| matches!(seen, Err(Unseen { cause: Cause::Denied, .. }));
-    if !facts.hidden_topics.is_empty() {
+    if !facts.failed_topics.is_empty() {
+        let topics = listed(facts.failed_topics.iter().cloned(), "");
+        gaps.push(Gap { fact: Fact::Topics, why: format!("Metadata has an error for {topics}") });
+    } else if !facts.hidden_topics.is_empty() {
         let topics = count(facts.hidden_topics.len(), "topic");
         let why = format!("needs the permission Describe on the topic ({topics})");
         gaps.push(Gap { fact: Fact::Topics, why });
-    } else if directories().any(is_denied) {
-        let why = "to find out whether topics are hidden, it needs the permission Describe on the cluster";
-        gaps.push(Gap { fact: Fact::Topics, why: why.to_owned() });
+    } else if let Some(unseen) = directories().find_map(|seen| seen.as_ref().err()) {
+        let why = format!("only the log directories show whether some are hidden: {}", unseen.why);
+        gaps.push(Gap { fact: Fact::Topics, why });
     }
     gaps.extend(gap(Fact::Configs, "topic", facts.configs.iter().map(|(_, seen)| seen)));
     gaps.extend(gap(Fact::Offsets, "partition", facts.logs.values()));
@@ -113,7 +116,8 @@ pub(super) fn gaps(facts: &Facts) -> Vec<Gap> {
     // These two are asked for only when needed, so an error of an earlier round says nothing now.
     for (fact, kept) in [(Fact::Records, &facts.reads), (Fact::Transactions, &facts.producers)] {
         let current = kept.iter().filter(|(topic, seen)| {
-            let has_failed = matches!(seen, Err(Unseen { cause: Cause::Failed, .. }));
+            let has_failed =
+                matches!(seen, Err(Unseen { cause: Cause::Failed | Cause::Closed, .. }));
             !has_failed || kept.asked_at(*topic) == Some(facts.round)
         });
         gaps.extend(gap(fact, "topic", current.map(|(_, seen)| seen)));
@@ -132,9 +136,9 @@ fn gap<'a, T: 'a>(fact: Fact, noun: &str, all: impl Iterator<Item = &'a Seen<T>>
     let mut missing = all.filter_map(|seen| seen.as_ref().err());
     let first = missing.next()?;
     let why = match (first.cause, missing.count()) {
-        (Cause::Failed, 0) => first.why.to_string(),
+        (Cause::Failed | Cause::Closed, 0) => first.why.to_string(),
         // An error names its own subject, and the others may have other errors.
-        (Cause::Failed, more) => {
+        (Cause::Failed | Cause::Closed, more) => {
             format!("{}; and {}", first.why, count(more, &format!("further {noun}")))
         }
         (_, more) => format!("{} ({})", first.why, count(1 + more, noun)),

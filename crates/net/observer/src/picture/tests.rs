@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use walrus_admin_api::finding::Severity;
+use walrus_admin_api::{finding::Severity, observed::Fact};
 use walrus_kafka_client::{
-    Broker, Config, ListedGroup, Partition, Topic,
+    Broker, Config, ListedGroup, Overview, Partition, Topic,
     survey::{Commit, FirstRecord, Member, Membership, PartitionName},
 };
 use walrus_types::{Offset, TimestampMs, UptimeMs, chance::Chance};
@@ -275,4 +275,18 @@ fn retention_is_a_risk_at_once_for_a_stopped_group_and_not_for_one_that_commits_
             "{text}"
         );
     }
+}
+
+#[test]
+fn a_topic_with_an_error_is_a_gap_and_not_an_empty_topic() {
+    let pictures = watch(0, 2_000, |ms| {
+        let mut facts = facts_at(ms, [0, 0]);
+        let failed = Topic { partitions: Vec::new(), ..facts.topics[0].clone() };
+        let overview =
+            Overview { cluster_id: "c".into(), controller: None, brokers: facts.brokers.clone() };
+        facts.take_metadata(overview, vec![failed]);
+        facts
+    });
+    assert_eq!(pictures[0].topics, []);
+    assert_eq!(pictures[0].observed.gap(Fact::Topics), Some("Metadata has an error for orders"));
 }
