@@ -30,7 +30,8 @@ const NOT_RUN: [(&str, &str); 12] = [
 ];
 
 /// Task pages whose commands need more than the programs of this checkout. Other suites run them.
-const WITHOUT_SAMPLE: [&str; 3] = ["containers.md", "kubernetes.md", "packages.md"];
+const WITHOUT_SAMPLE: [&str; 4] =
+    ["containers.md", "kubernetes.md", "packages.md", "tools-on-kafka.md"];
 
 fn read(path: &str) -> Result<String> {
     fs::read_to_string(root().join(path)).with_context(|| path.to_owned())

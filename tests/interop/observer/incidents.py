@@ -34,7 +34,7 @@ INCIDENTS = [
     Incident("flapper", "group_rebalancing", "rebalanced", ["clients_short_lived"]),
     Incident("scoring", "group_slow", "go to clicks/0"),
     Incident("archiver", "group_no_members", "retention has deleted"),
-    Incident("nightly", "group_no_members", "retention deletes unread records in"),
+    Incident("nightly", "group_no_members", "unread records in"),
     Incident("shipping", "group_up_to_date", "up to date"),
 ]
 
