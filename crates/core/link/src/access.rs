@@ -12,7 +12,9 @@ use std::{
 use serde::{Deserialize, Serialize};
 use walrus_metadata::{
     Metadata,
-    security::{self, Change, Mechanism, Operation, Permission, ResourceType, Rule, User},
+    security::{
+        self, Change, Mechanism, Operation, Permission, ResourceType, Rule, User, user_group_in,
+    },
 };
 use walrus_quotas::{Entity, Kind, Rate, SetQuotas};
 use walrus_types::planted;
@@ -146,11 +148,20 @@ impl Access {
             principals.insert(rule.principal.clone());
         }
         for (name, _) in self.users.iter().filter(|(_, user)| user.role.is_some()) {
-            principals.insert(security::user(name));
+            principals.insert(self.principal_of(name));
         }
         // Otherwise one permission for everybody would keep all other such ACLs from being revoked.
         principals.remove(&security::user(EVERYBODY));
         principals
+    }
+
+    /// The principal for a name among the users, where user groups with a role are too.
+    pub fn principal_of(&self, name: &str) -> String {
+        let has_password = self.users.get(name).is_some_and(|user| !user.credentials.is_empty());
+        if user_group_in(name).is_some() && !has_password {
+            return name.to_owned();
+        }
+        security::user(name)
     }
 
     fn follow_rules(
@@ -216,7 +227,7 @@ impl Access {
             if ours == theirs {
                 continue;
             }
-            if administrators.contains(&security::user(name)) {
+            if administrators.contains(&self.principal_of(name)) {
                 following.left_out.push(format!(
                     "the password and the role of {name}, who may manage this cluster"
                 ));
@@ -262,11 +273,13 @@ fn is_for_administrators(rule: &Rule) -> bool {
         && rule.operation != Operation::IdempotentWrite
 }
 
+/// No node knows who is in a user group, so it may contain any administrator.
 fn locks_out(denial: &Rule, administrators: &BTreeSet<String>) -> bool {
-    let is_for_everybody = denial.principal == security::user(EVERYBODY);
+    let is_for_several =
+        denial.principal == security::user(EVERYBODY) || user_group_in(&denial.principal).is_some();
     denial.resource == ResourceType::Cluster
         && (administrators.contains(&denial.principal)
-            || (is_for_everybody && !administrators.is_empty()))
+            || (is_for_several && !administrators.is_empty()))
 }
 
 fn password_changes(name: &str, ours: &User, theirs: &User) -> Vec<Change> {

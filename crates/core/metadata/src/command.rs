@@ -257,6 +257,9 @@ impl Command {
             | Self::Assign(_)
             | Self::BeginOperation(_)
             | Self::EndOperation(_) => FeatureLevel::FIRST,
+            Self::ChangeSecurity(all) if all.iter().any(Change::gives_to_user_group) => {
+                Feature::UserGroups.since()
+            }
             Self::ChangeSecurity(all)
                 if all.iter().any(|change| matches!(change, Change::SetRevoked(..))) =>
             {

@@ -222,6 +222,8 @@ pub enum Feature {
     TopicSafeguards,
     /// A node that registers without a client port gets no segments.
     ControllerOnly,
+    /// ACLs and roles name user groups.
+    UserGroups,
 }
 
 impl Feature {
@@ -285,6 +287,7 @@ impl Feature {
             | Self::Homes
             | Self::TopicSafeguards
             | Self::ControllerOnly
+            | Self::UserGroups
             | Self::ClusterName => FeatureLevel(5),
         }
     }

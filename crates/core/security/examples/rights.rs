@@ -16,7 +16,7 @@ use std::{
 };
 
 use walrus_security::{
-    Operation, PatternType, Permission, Requester, ResourceType, Rights, Rule, user,
+    Operation, PatternType, Permission, Requester, ResourceType, Rights, Rule, UserGroups, user,
 };
 
 const DECISIONS: u32 = 2_000_000;
@@ -57,7 +57,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let began = Instant::now();
     let mut allowed = 0_u32;
     for (principal, topic) in asked.iter().cycle().take(DECISIONS as usize) {
-        let who = Requester { principal, host };
+        let who = Requester { principal, user_groups: UserGroups::NONE, host };
         let decision = rights.decide(who, Operation::Read, (ResourceType::Topic, topic));
         allowed += u32::from(decision.allowed);
     }

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`Security`] | Which users, rules and tokens does the cluster have? |
 //! | [`Rights`] | May this user do that? Which rule decides? |
+//! | [`UserGroups`] | Which teams does the token of this user name? |
 //! | [`PrincipalRules`] | Which user has this certificate? |
 //! | [`Filter`] | Which rules does a request of an administrator mean? |
 //!
@@ -18,6 +19,7 @@ mod principal;
 mod rights;
 mod rule;
 mod state;
+mod user_groups;
 
 pub use filter::{Filter, PatternFilter};
 pub use principal::{PrincipalRuleError, PrincipalRules, one_spelling};
@@ -26,3 +28,4 @@ pub use rule::{
     ANYONE, CLUSTER, Operation, PatternType, Permission, ResourceType, Rule, WILDCARD, user,
 };
 pub use state::{Change, Credential, Mechanism, Refusal, Revoked, Role, Security, Token, User};
+pub use user_groups::{UserGroups, user_group, user_group_in};

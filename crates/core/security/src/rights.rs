@@ -2,10 +2,11 @@
 //!
 //! The decision is that of Kafka's `StandardAuthorizer`: a super user may do all; else a matching
 //! denial wins over a matching permission; without either, the request is denied, unless no rule of
-//! anybody protects the resource and the cluster is set to allow that.
+//! anybody protects the resource and the cluster is set to allow that. A rule for a user group
+//! counts like one for each of its members.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, btree_map},
     net::IpAddr,
     sync::Arc,
 };
@@ -13,6 +14,7 @@ use std::{
 use crate::{
     principal::one_spelling,
     rule::{ANYONE, Operation, PatternType, Permission, ResourceType, Rule, WILDCARD},
+    user_groups::{UserGroups, user_group_in},
 };
 
 /// Who asks.
@@ -20,7 +22,21 @@ use crate::{
 pub struct Requester<'a> {
     /// `User:` and the name that the login proved.
     pub principal: &'a str,
+    pub user_groups: &'a UserGroups,
     pub host: IpAddr,
+}
+
+impl Requester<'_> {
+    /// Whether the rule names this user, one of its user groups, or everybody.
+    pub fn is_named_in(&self, rule: &Rule) -> bool {
+        match user_group_in(&rule.principal) {
+            Some(name) => self.user_groups.contains(name),
+            None => {
+                rule.principal == ANYONE
+                    || one_spelling(&rule.principal) == one_spelling(self.principal)
+            }
+        }
+    }
 }
 
 /// Why a request is allowed or denied.
@@ -50,8 +66,14 @@ pub struct Rights {
     rules: BTreeMap<ResourceType, Index>,
 }
 
-/// The rules for one name or prefix, by principal.
-type Entries = BTreeMap<String, Vec<Entry>>;
+/// The rules for one name or prefix.
+#[derive(Debug, Default)]
+struct Entries {
+    /// By principal.
+    of_users: BTreeMap<String, Vec<Entry>>,
+    /// By the name of the user group.
+    of_user_groups: BTreeMap<String, Vec<Entry>>,
+}
 
 #[derive(Debug, Default)]
 struct Index {
@@ -75,16 +97,45 @@ impl Entry {
     }
 }
 
-/// The rules for the requester, and those for everybody.
-fn about<'a>(
-    entries: &'a Entries,
-    who: Requester<'a>,
-    operation: Operation,
-) -> impl Iterator<Item = &'a Arc<Rule>> {
-    let lists =
-        [entries.get(&*one_spelling(who.principal)), entries.get(ANYONE)].into_iter().flatten();
-    let about = lists.flatten().filter(move |entry| entry.is_about(who.host, operation));
-    about.map(|entry| &entry.rule)
+impl Entries {
+    fn add(&mut self, entry: Entry) {
+        let principal = &entry.rule.principal;
+        let list = match user_group_in(principal) {
+            Some(name) => self.of_user_groups.entry(name.to_owned()),
+            None => self.of_users.entry(one_spelling(principal).into()),
+        };
+        list.or_default().push(entry);
+    }
+
+    fn is_empty(&self) -> bool {
+        self.of_users.is_empty() && self.of_user_groups.is_empty()
+    }
+
+    /// The rules for the requester, those for everybody, and those for its user groups.
+    fn about<'a>(
+        &'a self,
+        who: Requester<'a>,
+        operation: Operation,
+    ) -> impl Iterator<Item = &'a Arc<Rule>> {
+        let of_user = self.of_users.get(&*one_spelling(who.principal));
+        let of_everybody = self.of_users.get(ANYONE);
+        let lists = of_user.into_iter().chain(of_everybody).chain(self.of(who.user_groups));
+        let about = lists.flatten().filter(move |entry| entry.is_about(who.host, operation));
+        about.map(|entry| &entry.rule)
+    }
+
+    /// The rules for these user groups. A token can have hundreds of groups, and so can the rules of
+    /// one topic, but seldom both. So this goes through the shorter list and searches the other.
+    fn of<'a>(&'a self, user_groups: &'a UserGroups) -> impl Iterator<Item = &'a Vec<Entry>> {
+        let ruled = &self.of_user_groups;
+        let (in_rules, in_token) = if ruled.len() < user_groups.names().len() {
+            (ruled.keys(), [].as_slice())
+        } else {
+            (btree_map::Keys::default(), user_groups.names())
+        };
+        let in_both = in_rules.filter(|name| user_groups.contains(name));
+        in_both.chain(in_token).filter_map(|name| ruled.get(name))
+    }
 }
 
 impl Index {
@@ -133,7 +184,7 @@ impl Rights {
                     index.prefixed.entry(rule.name.clone()).or_default()
                 }
             };
-            entries.entry(one_spelling(&rule.principal).into()).or_default().push(entry);
+            entries.add(entry);
         }
         rights
     }
@@ -154,7 +205,7 @@ impl Rights {
         let mut is_protected = false;
         for entries in self.rules.get(&resource).into_iter().flat_map(|index| index.of(name)) {
             is_protected |= !entries.is_empty();
-            for rule in about(entries, who, operation) {
+            for rule in entries.about(who, operation) {
                 match rule.permission {
                     Permission::Deny => {
                         let because = Because::Rule(Arc::clone(rule));
@@ -197,7 +248,7 @@ impl Rights {
         }
         let Some(index) = self.rules.get(&resource) else { return self.allows_unprotected };
         let rules: Vec<&Arc<Rule>> =
-            index.all().flat_map(|entries| about(entries, who, operation)).collect();
+            index.all().flat_map(|entries| entries.about(who, operation)).collect();
         let about = |permission: Permission| {
             rules.iter().copied().filter(move |rule| rule.permission == permission)
         };
@@ -217,7 +268,8 @@ impl Rights {
                 && !about(Permission::Deny).any(|denied| denied.name == WILDCARD)
     }
 
-    fn is_super_user(&self, who: Requester<'_>) -> bool {
+    /// Whether no rule applies to `who`.
+    pub fn is_super_user(&self, who: Requester<'_>) -> bool {
         self.super_users.contains(&*one_spelling(who.principal))
     }
 }
@@ -231,7 +283,7 @@ mod tests {
     const HERE: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
 
     /// `allow alice read topic orders* 10.0.0.1`: the name with a star is a prefix; the host may be
-    /// missing.
+    /// missing. `@sales` is a user group.
     fn rule(text: &str) -> Rule {
         let words: Vec<&str> = text.split(' ').collect();
         let [permission, principal, operation, resource, name, ref host @ ..] = words[..] else {
@@ -245,7 +297,10 @@ mod tests {
             resource: resource.parse().unwrap(),
             name: name.into(),
             pattern,
-            principal: crate::user(principal),
+            principal: match principal.strip_prefix('@') {
+                Some(name) => crate::user_group(name),
+                None => crate::user(principal),
+            },
             host: host.first().map_or(WILDCARD, |host| host).into(),
             operation: operation.parse().unwrap(),
             permission: permission.parse().unwrap(),
@@ -294,7 +349,7 @@ mod tests {
             let principal = &crate::user(who);
             let resource = (resource.parse().unwrap(), name);
             for host in [HERE, IpAddr::V6(Ipv4Addr::new(10, 0, 0, 1).to_ipv6_mapped())] {
-                let who = Requester { principal, host };
+                let who = Requester { principal, user_groups: UserGroups::NONE, host };
                 let decided =
                     rights(rules, false).decide(who, operation.parse().unwrap(), resource);
                 assert_eq!(decided.allowed, expected, "{rules:?}: {asked}: {decided:?}");
@@ -303,8 +358,43 @@ mod tests {
     }
 
     #[test]
+    fn a_rule_for_a_user_group_applies_to_its_members_and_any_denial_wins() {
+        let allowed = "allow @/eng/pay read topic pay*";
+        let others = ["allow @x read topic pay*", "allow @y read topic pay*"];
+        for (rules, member_of, expected) in [
+            (&[allowed][..], "/eng/pay", true),
+            (&[allowed], "/a /eng/pay /z", true),
+            (&[allowed, others[0], others[1]], "/eng/pay", true),
+            (&[allowed, others[0], others[1]], "/a /b /c /d", false),
+            (&[allowed], "pay", false),
+            (&[allowed], "/ENG/pay", false),
+            (&["allow @alice read topic pay*"], "/a", false),
+            (&["allow sales read topic pay*"], "sales", false),
+            (&["allow @* read topic pay*"], "sales", false),
+            (&["allow @CN=a,OU=b read topic pay*"], "cn=a,ou=b", false),
+            (&[allowed, "deny @temps read topic payroll"], "/eng/pay temps", false),
+            (&[allowed, "deny @temps read topic payroll"], "/eng/pay", true),
+            (&[allowed, "deny alice read topic *"], "/eng/pay", false),
+            (&["allow alice read topic *", "deny @temps all topic p*"], "temps", false),
+        ] {
+            let user_groups = &member_of.split(' ').map(str::to_owned).collect();
+            let who = Requester { principal: "User:alice", user_groups, host: HERE };
+            let decided =
+                rights(rules, false).decide(who, Operation::Read, (ResourceType::Topic, "payroll"));
+            assert_eq!(decided.allowed, expected, "{rules:?} for {member_of}: {decided:?}");
+        }
+    }
+
+    #[test]
+    fn a_rule_for_a_user_group_protects_its_resource_from_everybody_else() {
+        let who = Requester { principal: "User:alice", user_groups: UserGroups::NONE, host: HERE };
+        let rights = rights(&["allow @sales read topic taken"], true);
+        assert!(!rights.decide(who, Operation::Read, (ResourceType::Topic, "taken")).allowed);
+    }
+
+    #[test]
     fn a_resource_without_rules_is_open_only_where_that_is_set() {
-        let who = Requester { principal: "User:alice", host: HERE };
+        let who = Requester { principal: "User:alice", user_groups: UserGroups::NONE, host: HERE };
         let read = |rights: &Rights, topic| {
             rights.decide(who, Operation::Read, (ResourceType::Topic, topic)).allowed
         };
@@ -327,7 +417,8 @@ mod tests {
             (&["allow alice write topic a*", "deny alice write topic a"], true),
             (&["allow alice write topic *", "deny alice write topic a*"], true),
         ] {
-            let who = Requester { principal: "User:alice", host: HERE };
+            let who =
+                Requester { principal: "User:alice", user_groups: UserGroups::NONE, host: HERE };
             let any = rights(rules, false).allows_any(who, Operation::Write, ResourceType::Topic);
             assert_eq!(any, expected, "{rules:?}");
         }

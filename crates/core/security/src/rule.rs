@@ -139,7 +139,7 @@ pub struct Rule {
     pub resource: ResourceType,
     pub name: String,
     pub pattern: PatternType,
-    /// `User:` and the name of the user, or [`ANYONE`].
+    /// `User:` and the name of a user, `Group:` and that of a user group, or [`ANYONE`].
     pub principal: String,
     /// An IP address, or [`WILDCARD`].
     pub host: String,

@@ -13,6 +13,7 @@ use crate::{
     limits::{NAME_BYTES_MAX, REVOKED_MAX, RULES_MAX, SECRET_BYTES_MAX, TOKENS_MAX, USERS_MAX},
     principal::one_spelling,
     rule::{CLUSTER, ResourceType, Rule, WILDCARD},
+    user_groups::{UserGroups, user_group, user_group_in},
 };
 
 /// How a client proves that it knows its password.
@@ -110,7 +111,8 @@ impl std::str::FromStr for Role {
 pub struct UnknownRole;
 
 /// A user with a password, a role, or both. Rules may name users that are not here: those who log in
-/// with a certificate.
+/// with a certificate. A user group with a role is stored in the same way, under its principal: see
+/// [`Security::is_user_group`].
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct User {
     pub credentials: BTreeMap<Mechanism, Credential>,
@@ -183,6 +185,14 @@ impl Change {
     pub fn is_for_subject(&self) -> bool {
         matches!(self, Self::AddRule(rule) | Self::RemoveRule(rule) if rule.resource == ResourceType::Subject)
     }
+
+    /// Such a change needs feature level 5.
+    pub fn gives_to_user_group(&self) -> bool {
+        if let Self::AddRule(rule) = self {
+            return user_group_in(&rule.principal).is_some();
+        }
+        matches!(self, Self::SetRole { user, role: Some(_) } if user_group_in(user).is_some())
+    }
 }
 
 /// Why a change is refused.
@@ -196,7 +206,7 @@ pub enum Refusal {
     TooMany { limit: u64 },
     #[error("a name or key is empty or too long")]
     Length,
-    #[error("a principal must be User: and a name, or User:*")]
+    #[error("a principal must be User:NAME, Group:NAME or User:*")]
     Principal,
     #[error("a host must be an IP address or *")]
     Host,
@@ -232,9 +242,47 @@ impl Security {
         })
     }
 
-    /// The role of a user, in any spelling of a subject.
+    /// Whether this name among the users stands for a user group. Versions before 0.5.0 could create
+    /// a user with such a name, who stays a user while it has a password.
+    pub fn is_user_group(&self, name: &str) -> bool {
+        user_group_in(name).is_some() && !self.has_password(name)
+    }
+
+    pub fn has_password(&self, name: &str) -> bool {
+        self.users.get(name).is_some_and(|user| !user.credentials.is_empty())
+    }
+
+    /// The greatest role among these user groups, with the name of the first that has it.
+    pub fn user_group_role<'a>(&self, user_groups: &'a UserGroups) -> Option<(Role, &'a str)> {
+        let mut greatest = None;
+        for name in user_groups.names() {
+            let stored = self.users.get(&user_group(name));
+            let role = stored.filter(|user| user.credentials.is_empty()).and_then(|user| user.role);
+            if let Some(role) = role
+                && greatest.is_none_or(|(so_far, _)| role > so_far)
+            {
+                greatest = Some((role, name.as_str()));
+            }
+        }
+        greatest
+    }
+
+    /// The principal of a user group that a rule or a role names, if there is any.
+    pub fn any_user_group(&self) -> Option<&str> {
+        let mut of_rules = self.rules.iter().map(|rule| rule.principal.as_str());
+        let mut of_roles = self.users.keys().map(String::as_str);
+        let with_rule = of_rules.find(|principal| user_group_in(principal).is_some());
+        with_rule.or_else(|| of_roles.find(|name| self.is_user_group(name)))
+    }
+
+    /// The role of a user, in any spelling of a subject. A user never gets the role of a user group
+    /// by having its name.
     pub fn role(&self, name: &str) -> Option<Role> {
-        let is_same = |other: &str| one_spelling(other) == one_spelling(name);
+        if self.is_user_group(name) {
+            return None;
+        }
+        let is_same =
+            |other: &str| one_spelling(other) == one_spelling(name) && !self.is_user_group(other);
         if let Some(role) = self.users.get(name).and_then(|user| user.role) {
             return Some(role);
         }
@@ -356,7 +404,8 @@ fn check_rule(rule: &Rule) -> Result<(), Refusal> {
     for text in [&rule.name, &rule.principal, &rule.host] {
         check_length(text.len(), NAME_BYTES_MAX)?;
     }
-    if rule.principal.strip_prefix("User:").is_none_or(str::is_empty) {
+    let is_user = rule.principal.strip_prefix("User:").is_some_and(|name| !name.is_empty());
+    if !is_user && user_group_in(&rule.principal).is_none() {
         return Err(Refusal::Principal);
     }
     if rule.host != WILDCARD && rule.host.parse::<IpAddr>().is_err() {
@@ -419,7 +468,9 @@ mod tests {
             ("User:*", "*", Ok(true)),
             ("alice", "*", Err(Refusal::Principal)),
             ("User:", "*", Err(Refusal::Principal)),
-            ("Group:a", "*", Err(Refusal::Principal)),
+            ("Group:", "*", Err(Refusal::Principal)),
+            ("group:a", "*", Err(Refusal::Principal)),
+            ("Group:a", "*", Ok(true)),
             (alice, "localhost", Err(Refusal::Host)),
             (alice, "", Err(Refusal::Length)),
         ] {
@@ -428,7 +479,27 @@ mod tests {
         }
         // Removing one rule leaves the others in force.
         assert_eq!(state.apply(&Change::RemoveRule(rule(alice, "*"))), Ok(true));
-        assert_eq!(state.rules().len(), 2);
+        assert_eq!(state.rules().len(), 3);
+    }
+
+    #[test]
+    fn the_greatest_role_of_the_user_groups_applies_and_no_user_gets_it_by_its_name() {
+        let mut state = Security::default();
+        for (name, role) in
+            [("Group:a", Role::Viewer), ("Group:b", Role::Admin), ("Group:c", Role::Operator)]
+        {
+            state.apply(&Change::SetRole { user: name.into(), role: Some(role) }).unwrap();
+        }
+        let user_groups = ["a", "b", "c", "d"].map(str::to_owned).into_iter().collect();
+        assert_eq!(state.user_group_role(&user_groups), Some((Role::Admin, "b")));
+        assert_eq!(state.role("Group:b"), None);
+
+        // A user of an earlier version keeps its role, and gives it to no user group.
+        let mechanism = Mechanism::ScramSha256;
+        let user = "Group:b".to_owned();
+        state.apply(&Change::SetCredential { user, mechanism, credential: credential() }).unwrap();
+        assert_eq!(state.role("Group:b"), Some(Role::Admin));
+        assert_eq!(state.user_group_role(&user_groups), Some((Role::Operator, "c")));
     }
 
     #[test]

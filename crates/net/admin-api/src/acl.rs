@@ -4,49 +4,54 @@ use walrus_types::AclName;
 
 use crate::{ApiError, Code, security::Rule};
 
-/// Types of principals that other brokers have. Walrus has only users.
-const FOREIGN_TYPES: [&str; 3] = ["Group", "Role", "RedpandaRole"];
+/// The types of principals that Walrus has, and those that only other brokers have.
+const OWN_TYPES: [&str; 2] = ["User", "Group"];
+const FOREIGN_TYPES: [&str; 2] = ["Role", "RedpandaRole"];
 
-/// The foreign type with which a name begins, in any letter case.
-fn foreign_type(name: &str) -> Option<&'static str> {
-    let (kind, _) = name.split_once(':')?;
-    FOREIGN_TYPES.into_iter().find(|foreign| foreign.eq_ignore_ascii_case(kind.trim()))
+/// The one of these types with which a name begins, in any letter case, and the rest of the name.
+fn typed<'a>(name: &'a str, types: &[&'static str]) -> Option<(&'static str, &'a str)> {
+    let (given, rest) = name.split_once(':')?;
+    let kind = types.iter().find(|kind| kind.eq_ignore_ascii_case(given.trim()))?;
+    Some((kind, rest))
 }
 
 /// The principal that an operator means, in a command, a file or the console. A name without a type
 /// is a user, also if it has a colon, and so is everything after `User:`.
 ///
 /// # Errors
-/// It has a type that Walrus lacks. As the name of a user it would match nobody, and a denial would
-/// deny nothing.
+/// It has a type that Walrus lacks, or one that is misspelled. As the name of a user it would match
+/// nobody, and a denial would deny nothing.
 pub fn principal(given: &str) -> Result<String, ApiError> {
-    if given.starts_with("User:") {
+    if given.starts_with("User:") || given.starts_with("Group:") {
         return Ok(given.to_owned());
     }
-    if let Some(kind) = foreign_type(given) {
+    if let Some((kind, _)) = typed(given, &FOREIGN_TYPES) {
         let what = format!("{given:?} is not a user, and Walrus has no principals of type {kind}");
         return Err(ApiError::new(Code::BadRequest, what).hint(format!(
-            "name each user in a rule of its own; for a user who has this very name, or to remove \
-             a rule of an earlier version, write User:{given}"
+            "name a user, or a user group as Group:NAME; for a user who has this very name, or to \
+             remove a rule of an earlier version, write User:{given}"
         )));
     }
     // Kafka compares the type exactly, so `user:alice` is nobody there either.
-    if let Some((kind, name)) = given.split_once(':')
-        && kind.trim().eq_ignore_ascii_case("User")
-    {
-        let what = format!("the type in {given:?} is not spelled User");
+    if let Some((kind, name)) = typed(given, &OWN_TYPES) {
+        let what = format!("the type in {given:?} is not spelled {kind}");
         return Err(ApiError::new(Code::BadRequest, what).hint(format!(
-            "write User:{name}; for a user who has this very name, write User:{given}"
+            "write {kind}:{name}; for a user who has this very name, write User:{given}"
         )));
     }
     Ok(format!("User:{given}"))
+}
+
+/// Whether a principal is that of a user group.
+pub fn is_user_group(principal: &str) -> bool {
+    principal.starts_with("Group:")
 }
 
 /// Why a stored principal probably matches nobody. Versions before 0.5.0 stored `Group:sales` as
 /// `User:Group:sales`. Such a rule stays valid, because a user can have that name.
 pub fn doubt_about(stored: &str) -> Option<String> {
     let name = stored.strip_prefix("User:")?;
-    let kind = foreign_type(name)?;
+    let (kind, _) = typed(name, &["Group"]).or_else(|| typed(name, &FOREIGN_TYPES))?;
     Some(format!("{stored} is one user with the name {name:?}, and not a principal of type {kind}"))
 }
 
@@ -118,8 +123,8 @@ pub fn check_matches(
     // The subject of a certificate for many hosts has a star.
     if principal != "User:*" && principal.contains('*') && !principal.contains('=') {
         return refuse(
-            "a star in the name of a user is no wildcard",
-            "name one user, or all with *",
+            "a star in the name of a user or a user group is no wildcard",
+            "name one user or user group, or all users with *",
         );
     }
     let is_prefix = pattern == "prefixed";
@@ -148,7 +153,7 @@ mod tests {
             ("Groups:a", Some("User:Groups:a")),
             ("Group", Some("User:Group")),
             ("User:Group:sales", Some("User:Group:sales")),
-            ("Group:sales", None),
+            ("Group:sales", Some("Group:sales")),
             ("group:sales", None),
             (" GROUP :sales", None),
             ("Role:admin", None),

@@ -8,7 +8,7 @@ use walrus_admin_parts::{
     setting::Values,
 };
 use walrus_quotas::{Entity, Kind, Name, SetQuotas};
-use walrus_security::{ANYONE, Change, Security};
+use walrus_security::{ANYONE, Change, Security, user_group_in};
 use walrus_types::units;
 
 fn bad(why: impl Display) -> ApiError {
@@ -63,8 +63,8 @@ pub struct CopiedRules {
 /// Chooses the ACLs of a Kafka cluster that can be copied.
 ///
 /// If a denial has to be left out, so are the permissions of its principal. Otherwise that user
-/// would be allowed more here than in Kafka. This does not help with a role or a group, because
-/// Kafka's protocol does not show its members.
+/// would be allowed more here than in Kafka. This does not help with a role, because Kafka's
+/// protocol does not show its members.
 pub fn rules_of_kafka(acls: Vec<Rule>) -> CopiedRules {
     let mut with_lost_denial = BTreeSet::new();
     for acl in &acls {
@@ -92,8 +92,8 @@ pub fn rules_of_kafka(acls: Vec<Rule>) -> CopiedRules {
             )),
         }
     }
-    let of_several = with_lost_denial.iter().filter(|principal| !principal.starts_with("User:"));
-    let warnings = of_several.map(|principal| {
+    let of_roles = with_lost_denial.iter().filter(|principal| !is_known_type(principal));
+    let warnings = of_roles.map(|principal| {
         format!(
             "the denials for {principal} are not copied, so its members may be allowed more here \
              than at the source: deny the same to each of them with walrusctl acl deny"
@@ -102,9 +102,17 @@ pub fn rules_of_kafka(acls: Vec<Rule>) -> CopiedRules {
     CopiedRules { rules, left_out, warnings: warnings.collect() }
 }
 
-/// Whether a user can match both principals.
-fn overlap(principal: &str, other: &str) -> bool {
-    principal == other || principal == ANYONE || other == ANYONE
+fn is_known_type(principal: &str) -> bool {
+    principal.starts_with("User:") || user_group_in(principal).is_some()
+}
+
+/// Whether a user can match both principals. Anybody can be in a user group.
+fn overlap(denied: &str, allowed: &str) -> bool {
+    let has_user_group = user_group_in(denied).or_else(|| user_group_in(allowed)).is_some();
+    denied == allowed
+        || denied == ANYONE
+        || allowed == ANYONE
+        || (has_user_group && is_known_type(denied))
 }
 
 pub fn shown_rule(rule: &walrus_security::Rule) -> Rule {
@@ -156,4 +164,36 @@ fn rate(kind: Kind, key: &str, given: &str) -> Result<f64, ApiError> {
         return Ok(bytes as f64);
     }
     Err(bad(format!("{key} is {given:?} and must be a number, or for bytes a size like 10MiB")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_denial_that_is_left_out_takes_along_the_permissions_that_its_users_may_have() {
+        let acl = |permission: &str, principal: &str, host: &str| Rule {
+            permission: permission.into(),
+            principal: principal.into(),
+            operation: "read".into(),
+            resource: "topic".into(),
+            name: "orders".into(),
+            pattern: "literal".into(),
+            host: host.into(),
+        };
+        for (denied, expected) in [
+            ("User:bob", "User:alice"),
+            ("Group:temps", ""),
+            ("Role:guests", "Group:sales User:alice"),
+        ] {
+            let copied = rules_of_kafka(vec![
+                acl("allow", "User:alice", "*"),
+                acl("allow", "Group:sales", "*"),
+                acl("deny", denied, "not-an-address"),
+            ]);
+            let principals: Vec<_> = copied.rules.iter().map(|rule| &*rule.principal).collect();
+            assert_eq!(principals.join(" "), expected, "{denied}");
+            assert_eq!(copied.warnings.len(), usize::from(denied.starts_with("Role:")));
+        }
+    }
 }

@@ -133,8 +133,18 @@ impl Metadata {
     }
 
     fn change_security(&mut self, changes: &[Change]) -> Vec<Result<bool, Refusal>> {
+        let knows_user_groups = self.features().allows(crate::Feature::UserGroups);
         let security = Arc::make_mut(&mut self.security);
-        changes.iter().map(|change| security.apply(change)).collect()
+        let apply = |change: &Change| {
+            // An older node writes such a rule to the log and then refuses it. Every node that
+            // applies that entry must decide the same, whatever its version.
+            let is_rule = matches!(change, Change::AddRule(_));
+            if is_rule && change.gives_to_user_group() && !knows_user_groups {
+                return Err(Refusal::Principal);
+            }
+            security.apply(change)
+        };
+        changes.iter().map(apply).collect()
     }
 
     fn change_schemas(

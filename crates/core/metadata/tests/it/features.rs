@@ -101,3 +101,25 @@ fn what_a_node_of_level_three_cannot_read_needs_level_four() {
         assert_eq!(command.needs(), FeatureLevel(level), "{command:?}");
     }
 }
+
+#[test]
+fn a_rule_for_a_user_group_in_the_log_is_refused_as_older_nodes_refuse_it_until_level_five() {
+    use walrus_metadata::security::{
+        Change, Operation, PatternType, Permission, Refusal, ResourceType, Rule,
+    };
+    let add = Command::ChangeSecurity(vec![Change::AddRule(Rule {
+        resource: ResourceType::Topic,
+        name: "orders".into(),
+        pattern: PatternType::Literal,
+        principal: "Group:sales".into(),
+        host: "*".into(),
+        operation: Operation::Read,
+        permission: Permission::Deny,
+    })]);
+    assert_eq!(add.needs(), FeatureLevel(5));
+    let mut state = world(3);
+    for (level, expected) in [("4", Err(Refusal::Principal)), ("5", Ok(true))] {
+        apply(&mut state, &finalise(Some(level)));
+        assert_eq!(apply(&mut state, &add), Reply::SecurityChanged(vec![expected]));
+    }
+}
