@@ -110,6 +110,11 @@ impl Config {
             for key in self.oauth.missing() {
                 found.push(Conflict { key, why: why.into() });
             }
+        } else if self.oauth.client_id.is_some() {
+            let why = "must be set, because people log in with oauth.client-id";
+            for key in self.oauth.missing() {
+                found.push(Conflict { key, why: why.into() });
+            }
         }
         found
     }

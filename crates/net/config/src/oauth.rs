@@ -59,6 +59,10 @@ pub struct OauthConfig {
     pub issuer: Option<String>,
     pub audience: Vec<String>,
     pub user_claim: String,
+    pub groups_claim: Option<String>,
+    /// The client with which people log in at the provider.
+    pub client_id: Option<String>,
+    pub scopes: Vec<String>,
     pub clock_skew_ms: u64,
     pub refresh_ms: u64,
 }
@@ -71,6 +75,9 @@ impl Default for OauthConfig {
             issuer: None,
             audience: Vec::new(),
             user_claim: "sub".into(),
+            groups_claim: None,
+            client_id: None,
+            scopes: vec!["openid".into()],
             clock_skew_ms: 30_000,
             refresh_ms: 3_600_000,
         }
@@ -91,50 +98,68 @@ impl OauthConfig {
 
 impl Section for OauthConfig {
     fn settings(&mut self) -> Vec<Setting<'_>> {
-        let Self { key_set, ca, issuer, audience, user_claim, clock_skew_ms, refresh_ms } = self;
         vec![
             Setting::new(
                 "oauth.key-set",
                 "File or https URL with the public keys of the identity provider (JWKS)",
                 "The login oauthbearer needs it. An OpenID provider names the URL in jwks_uri.",
-                maybe(key_set, "a path, or a URL that begins with https://"),
+                maybe(&mut self.key_set, "a path, or a URL that begins with https://"),
             ),
             Setting::new(
                 "oauth.ca",
-                "File with the CA certificates that the server of oauth.key-set is checked against",
-                "By default, the CAs of the operating system are used. Set it for a private CA.",
-                MaybePlace(ca),
+                "File with the CA certificates that the identity provider is checked against",
+                "By default, the CAs of the operating system are used. Set it for a private CA. \
+                 walrusctl login and the web console get these certificates from the node.",
+                MaybePlace(&mut self.ca),
             ),
             Setting::new(
                 "oauth.issuer",
                 "The issuer (iss) that a token must have",
                 "The login oauthbearer needs it. It is compared exactly: a slash at its end counts.",
-                maybe(issuer, "a text"),
+                maybe(&mut self.issuer, "a text"),
             ),
             Setting::new(
                 "oauth.audience",
                 "The audiences (aud) of which a token must have one",
                 "The login oauthbearer needs it, so that tokens for other services log nobody in.",
-                ValueList { at: audience, allowed: "a list of texts" },
+                ValueList { at: &mut self.audience, allowed: "a list of texts" },
             ),
             Setting::new(
                 "oauth.user-claim",
                 "The claim of a token that has the name of the user",
                 "Every provider sets sub. Choose only a claim that users cannot change themselves.",
-                parsed(user_claim, "the name of a claim"),
+                parsed(&mut self.user_claim, "the name of a claim"),
+            ),
+            Setting::new(
+                "oauth.groups-claim",
+                "The claim of a token that has the user groups, like groups or realm_access.roles",
+                "Without it, ACLs and roles for `Group:NAME` apply to nobody.",
+                maybe(&mut self.groups_claim, "the name of a claim"),
+            ),
+            Setting::new(
+                "oauth.client-id",
+                "The public client with which walrusctl login and the web console log people in",
+                "Without it, neither offers a login at the identity provider.",
+                maybe(&mut self.client_id, "a text"),
+            ),
+            Setting::new(
+                "oauth.scopes",
+                "The scopes that these logins request",
+                "Some providers need offline_access before they renew a token.",
+                ValueList { at: &mut self.scopes, allowed: "a list of texts" },
             ),
             Setting::new(
                 "oauth.clock-skew-ms",
                 "How much the clocks of node and identity provider may differ, in milliseconds",
                 "The default is Kafka's. A token is accepted for this time after its expiry.",
-                millis(clock_skew_ms, 0..=600_000),
+                millis(&mut self.clock_skew_ms, 0..=600_000),
             ),
             Setting::new(
                 "oauth.refresh-ms",
                 "Interval at which oauth.key-set is read again, in milliseconds",
                 "A key that the provider has withdrawn is accepted for up to this time. A token with \
                  a new key makes the node read the set sooner, and so does SIGHUP.",
-                millis(refresh_ms, 10_000..=86_400_000),
+                millis(&mut self.refresh_ms, 10_000..=86_400_000),
             ),
         ]
     }

@@ -1,7 +1,9 @@
 //! Why a token is refused.
 
-/// The texts are for the client and the log, and quote nothing of the token.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+use super::{TOKEN_BYTES_MAX, claims::USER_GROUPS_MAX};
+
+/// The texts are for the client and the log, and quote no value of the token.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
     #[error("the token is not a signed JSON Web Token")]
     Malformed,
@@ -27,8 +29,28 @@ pub enum TokenError {
     Expired,
     #[error("the token is not valid yet, or a clock is wrong")]
     NotYetValid,
-    #[error("the token has no user name in the claim of the node's oauth.user-claim")]
-    NoUser,
+    #[error(
+        "the token has no user name in the claim {claim} (oauth.user-claim); its claims are {found}"
+    )]
+    NoUser { claim: String, found: String },
+    #[error(
+        "the token is larger than {} KiB: let the identity provider send only the groups that \
+         matter for Walrus",
+        TOKEN_BYTES_MAX >> 10
+    )]
+    TooLarge,
+    #[error(
+        "the token has more than {USER_GROUPS_MAX} user groups: let the identity provider send \
+         only those that matter for Walrus"
+    )]
+    TooManyGroups,
+    #[error(
+        "the identity provider has left the user groups out of the token, because the user has too \
+         many: let it send only the groups that are assigned to the application"
+    )]
+    GroupsLeftOut,
+    #[error("the claim {claim} (oauth.groups-claim) is neither a text nor a list of texts")]
+    GroupsMalformed { claim: String },
     #[error("the client names another user than its token")]
     OtherUser,
 }

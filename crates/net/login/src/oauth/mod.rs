@@ -3,6 +3,7 @@
 //! No check is optional: a signature by a key of the [`KeySet`], issuer, audience, expiry and the name
 //! of the user. The claims are read only after the signature was verified.
 
+mod claims;
 mod error;
 mod keys;
 #[cfg(test)]
@@ -12,13 +13,15 @@ use std::time::Duration;
 
 use jsonwebtoken::{dangerous::insecure_decode_claims, decode_header, errors::ErrorKind};
 use serde_json::Value;
-use walrus_security::limits::NAME_BYTES_MAX;
+use walrus_security::UserGroups;
 
 pub use self::{
     error::TokenError,
     keys::{KeySet, KeySetError},
 };
 
+/// The longest token, on every port.
+pub const TOKEN_BYTES_MAX: usize = 64 << 10;
 /// The longest header of a token. It is parsed before anything is known about the client.
 const HEADER_BYTES_MAX: usize = 8 << 10;
 
@@ -30,6 +33,8 @@ pub struct Expected<'a> {
     pub audiences: &'a [String],
     /// The claim with the name of the user.
     pub user_claim: &'a str,
+    /// The claim with the user groups, if they are used.
+    pub groups_claim: Option<&'a str>,
     /// How much the clocks of node and identity provider may differ.
     pub clock_skew: Duration,
 }
@@ -38,21 +43,55 @@ pub struct Expected<'a> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Bearer {
     pub user: String,
+    /// A name that people know, for the journal.
+    pub readable_name: Option<String>,
+    /// `None` if the token lacks the claim, or if no claim is expected.
+    pub user_groups: Option<UserGroups>,
+    /// The names of its claims, for somebody who looks for the one with the groups.
+    pub claims: Vec<String>,
+    /// The time of its expiry since 1970.
+    pub expires: Duration,
     /// The time until it expires; never zero.
     pub valid: Duration,
 }
 
-/// Checks the message of a client at the time `now` since 1970.
+/// How a client has sent its token.
+#[derive(Clone, Copy)]
+pub enum Presented<'a> {
+    /// In the message of OAUTHBEARER.
+    Sasl(&'a [u8]),
+    /// After `Authorization: Bearer`.
+    Header(&'a str),
+}
+
+impl std::fmt::Debug for Presented<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Presented(a token)")
+    }
+}
+
+/// Whether a text has the three parts of a signed token. Nothing else is checked.
+pub fn is_jwt(token: &str) -> bool {
+    token.split('.').count() == 3
+}
+
+/// Checks a token at the time `now` since 1970.
 ///
 /// # Errors
 /// [`TokenError`].
 pub fn check(
-    message: &[u8],
+    presented: Presented<'_>,
     keys: &KeySet,
     expected: Expected<'_>,
     now: Duration,
 ) -> Result<Bearer, TokenError> {
-    let (acts_as, token) = read(message).ok_or(TokenError::Malformed)?;
+    let (acts_as, token) = match presented {
+        Presented::Sasl(message) => read(message).ok_or(TokenError::Malformed)?,
+        Presented::Header(token) => (String::new(), token),
+    };
+    if token.len() > TOKEN_BYTES_MAX {
+        return Err(TokenError::TooLarge);
+    }
     let bearer = judge(&verified_claims(token, keys)?, expected, now)?;
     if acts_as.is_empty() || acts_as == bearer.user {
         Ok(bearer)
@@ -115,7 +154,11 @@ fn judge(claims: &Value, expected: Expected<'_>, now: Duration) -> Result<Bearer
     {
         return Err(TokenError::NotYetValid);
     }
-    let user = claims[expected.user_claim].as_str();
-    let user = user.filter(|user| (1..=NAME_BYTES_MAX).contains(&user.len()));
-    Ok(Bearer { user: user.ok_or(TokenError::NoUser)?.to_owned(), valid })
+    let user = claims::user(claims, expected.user_claim)?;
+    let user_groups = match expected.groups_claim {
+        Some(claim) => claims::user_groups(claims, claim)?,
+        None => None,
+    };
+    let readable_name = claims::readable_name(claims, &user);
+    Ok(Bearer { user, readable_name, user_groups, claims: claims::names(claims), expires, valid })
 }

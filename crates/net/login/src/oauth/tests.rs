@@ -1,6 +1,7 @@
 use aws_lc_rs::signature::{Ed25519KeyPair, KeyPair as _};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
 use serde_json::json;
+use walrus_security::limits::NAME_BYTES_MAX;
 
 use super::{TokenError::*, *};
 
@@ -34,14 +35,81 @@ fn message(token: &str) -> String {
     format!("n,,\u{1}auth=Bearer {token}\u{1}\u{1}")
 }
 
-/// The seconds for which alice is logged in at second 1000.
+/// What a token proves at second 1000.
+fn bearer(
+    presented: Presented<'_>,
+    keys: &KeySet,
+    groups_claim: Option<&str>,
+) -> Result<Bearer, TokenError> {
+    let expected = Expected {
+        issuer: "provider",
+        audiences: &["walrus".to_owned()],
+        user_claim: "sub",
+        groups_claim,
+        clock_skew: Duration::from_secs(30),
+    };
+    check(presented, keys, expected, Duration::from_secs(1000))
+}
+
+/// The seconds for which alice is logged in.
 fn checked(message: &str, keys: &KeySet) -> Result<u64, TokenError> {
-    let audiences = &["walrus".to_owned()];
-    let clock_skew = Duration::from_secs(30);
-    let expected = Expected { issuer: "provider", audiences, user_claim: "sub", clock_skew };
-    let bearer = check(message.as_bytes(), keys, expected, Duration::from_secs(1000))?;
+    let bearer = bearer(Presented::Sasl(message.as_bytes()), keys, None)?;
     assert_eq!(bearer.user, "alice");
     Ok(bearer.valid.as_secs())
+}
+
+/// What a token proves that has these further claims.
+fn with_claims(further: &Value, groups_claim: &str) -> Result<Bearer, TokenError> {
+    let mut claims = claims();
+    claims.as_object_mut().unwrap().extend(further.as_object().unwrap().clone());
+    let token = token(&json!({"alg": "EdDSA"}), &claims, 1);
+    bearer(Presented::Header(&token), &keys(), Some(groups_claim))
+}
+
+#[test]
+fn user_groups_are_read_exactly_and_a_token_with_unknown_groups_is_rejected() {
+    let malformed = || Err(GroupsMalformed { claim: "groups".into() });
+    for (further, claim, expected) in [
+        (json!({"groups": ["/b/x", "/a/x", "/b/x"]}), "groups", Ok(Some("/a/x|/b/x"))),
+        (json!({"groups": "one team"}), "groups", Ok(Some("one team"))),
+        (json!({"groups": []}), "groups", Ok(Some(""))),
+        (json!({}), "groups", Ok(None)),
+        (json!({"groups": null}), "groups", Ok(None)),
+        (json!({"realm_access": {"roles": ["a"]}}), "realm_access.roles", Ok(Some("a"))),
+        (json!({"https://a.org/groups": ["a"]}), "https://a.org/groups", Ok(Some("a"))),
+        (json!({"access": {"my.app": {"roles": ["a"]}}}), "access.my.app.roles", Ok(Some("a"))),
+        (json!({"groups": ["a", 7]}), "groups", malformed()),
+        (json!({"groups": {"a": true}}), "groups", malformed()),
+        (json!({"_claim_names": {"groups": "src1"}}), "groups", Err(GroupsLeftOut)),
+        (json!({"hasgroups": true}), "groups", Err(GroupsLeftOut)),
+        (json!({"_claim_names": {"groups": "src1"}, "roles": ["a"]}), "roles", Ok(Some("a"))),
+        (json!({"groups": vec!["a"; 2_001]}), "groups", Err(TooManyGroups)),
+        (json!({"groups": vec!["a".repeat(100); 500]}), "groups", Err(TooLarge)),
+    ] {
+        let found = with_claims(&further, claim);
+        let found = found.map(|bearer| bearer.user_groups.map(|all| all.names().join("|")));
+        assert_eq!(found, expected.map(|names| names.map(str::to_owned)), "{claim}");
+    }
+}
+
+#[test]
+fn a_token_shows_the_names_of_its_claims_and_a_readable_name() {
+    let further = json!({"realm_access": {"roles": ["a"]}, "preferred_username": "Alice\n"});
+    let bearer = with_claims(&further, "groups").unwrap();
+    assert!(bearer.claims.contains(&"realm_access.roles".to_owned()), "{:?}", bearer.claims);
+    assert_eq!(bearer.readable_name.as_deref(), Some("Alice"));
+    let same = with_claims(&json!({"preferred_username": "alice"}), "groups").unwrap();
+    assert_eq!(same.readable_name, None);
+}
+
+#[test]
+fn a_token_without_a_user_is_rejected_with_the_names_of_its_claims() {
+    for user in [json!(""), json!(7), json!("a".repeat(NAME_BYTES_MAX + 1))] {
+        let further = json!({"sub": user, "email": "alice@example.org"});
+        let why = with_claims(&further, "groups").unwrap_err().to_string();
+        assert!(why.contains("oauth.user-claim") && why.contains("email"), "{why}");
+        assert!(!why.contains("alice"), "{why}");
+    }
 }
 
 #[test]
@@ -92,9 +160,6 @@ fn no_check_of_a_claim_is_optional() {
         ("nbf", json!(1030), Ok(90)),
         ("nbf", json!(1031), Err(NotYetValid)),
         ("nbf", json!("soon"), Err(Malformed)),
-        ("sub", json!(""), Err(NoUser)),
-        ("sub", json!(7), Err(NoUser)),
-        ("sub", json!("a".repeat(NAME_BYTES_MAX + 1)), Err(NoUser)),
     ] {
         let mut claims = claims();
         claims[claim] = value;
