@@ -44,7 +44,7 @@ use crate::{
     knocks::Knocks,
     linked::ServesLinks,
     login::Identity,
-    login::{Gate, LoginError, Provider, Users},
+    login::{Gate, LoginError, Provider, Roles, Users, check_user_group},
     net::{
         client::Client,
         clients::Clients,
@@ -231,7 +231,7 @@ impl Frontend {
         }
         Some(self.authorizer.access(
             metadata.security(),
-            &identity.principal,
+            identity,
             client.peer.ip(),
             api,
             self.broker.clock,
@@ -250,7 +250,7 @@ impl Frontend {
         }
         Arc::new(self.authorizer.access(
             metadata.security(),
-            &identity.principal,
+            identity,
             host,
             None,
             self.broker.clock,
@@ -271,6 +271,14 @@ impl Frontend {
 
     /// Changes users, rules or tokens. Each refused change is replaced by its error.
     pub async fn change_security(&self, changes: &mut [Result<Change, Refusal>]) {
+        let metadata = self.broker.metadata();
+        for slot in changes.iter_mut() {
+            if let Ok(change) = slot
+                && let Err(refusal) = check_user_group(&metadata, change)
+            {
+                *slot = Err(refusal);
+            }
+        }
         let mut sound: Vec<&mut Result<Change, Refusal>> =
             changes.iter_mut().filter(|change| change.is_ok()).collect();
         for some in sound.chunks_mut(CHANGES_PER_COMMAND_MAX) {
@@ -437,6 +445,11 @@ impl Frontend {
         self.broker.config.cluster.await_restore
             && metadata.topics_total() == 0
             && metadata.bucket().is_none()
+    }
+
+    /// What decides the roles of logins, with this version of the users.
+    pub fn roles<'a>(&'a self, security: &'a walrus_security::Security) -> Roles<'a> {
+        Roles { config: &self.broker.config.security, security, gates: &self.gates }
     }
 
     /// The users, for a login.

@@ -45,6 +45,7 @@ use crate::{
         self,
         status::{GetLinkStatus, Part},
     },
+    memberships::{self, GetMemberships, Memberships},
     node_stats::{
         self,
         others::{self, ClientPage, GetOpenSegment, GetStats, ListClients, Open},
@@ -89,6 +90,7 @@ requests! {
         Facts(GetFacts) -> Facts,
         Trace(PollTrace) -> TracePage,
         ChartShare(GetChartShare) -> Result<Share, String>,
+        Memberships(#[serde(skip)] GetMemberships) -> Memberships,
     }
 }
 
@@ -158,6 +160,7 @@ async fn answer_question(operator: &Arc<Operator>, question: Question) -> Reply 
         Question::ChartShare(request) => {
             request.reply(&charts::here(operator, request.0.clone()).await)
         }
+        Question::Memberships(request) => request.reply(&memberships::here(operator)),
         Question::Trace(request) => request.reply(&trace::here(operator, &request.0)),
         Question::Rejections(request) => {
             request.reply(&rejections::here(operator, request.0.as_deref()))

@@ -52,6 +52,7 @@ pub mod lag;
 mod limits;
 pub mod links;
 mod lost_records;
+mod memberships;
 pub mod metrics;
 pub mod metrics_source;
 pub mod node_stats;

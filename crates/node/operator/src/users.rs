@@ -73,11 +73,7 @@ pub fn role_changes(
 ) -> Result<Vec<Change>, ApiError> {
     let security = Arc::clone(operator.broker.metadata().security());
     let issued_role = login::issued_role(name);
-    let by_settings = login::role_of(
-        &operator.broker.config.security,
-        &Security::default(),
-        &security::user(name),
-    );
+    let by_settings = operator.frontend.roles(&Security::default()).of_user(&security::user(name));
     if issued_role.is_none() && role.is_none() && by_settings.is_some() {
         return Err(ApiError::new(
             Code::Refused,
@@ -85,10 +81,13 @@ pub fn role_changes(
         )
         .hint("remove it from security.super-users of all nodes"));
     }
+    if security.is_user_group(name) {
+        return Ok(vec![Change::SetRole { user: name.to_owned(), role }]);
+    }
     let mut users: Vec<_> = security
         .users()
         .keys()
-        .filter(|other| one_spelling(other) == one_spelling(name))
+        .filter(|other| one_spelling(other) == one_spelling(name) && !security.is_user_group(other))
         .cloned()
         .collect();
     // A certificate with a role needs no entry to lose it.

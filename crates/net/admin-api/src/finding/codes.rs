@@ -349,8 +349,12 @@ codes! {
         AclForForeignPrincipal = "acl_for_foreign_principal", "warning",
             means "an ACL names a user such as `User:Group:sales`. It does not apply to the \
                 members of that group, so a denial denies nobody",
-            remedy "[add a rule for each user](security.md#authorization-with-acls), and remove \
-                this one";
+            remedy "add the ACL for the [user group](single-sign-on.md#give-teams-permissions), \
+                and remove this one";
+        UserGroupsUnused = "user_groups_unused", "warning",
+            means "an ACL or a role names a user group, but a node does not read user groups from \
+                tokens. There, a denial for a group denies nobody",
+            remedy "set [`oauth.groups-claim`](single-sign-on.md#set-up-the-nodes) on every node";
         AddressUnused = "address_unused", "note",
             means "the nodes cannot reach an advertised address. Clients have received it, but \
                 none has used it",

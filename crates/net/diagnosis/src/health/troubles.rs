@@ -136,10 +136,20 @@ pub fn foreign_principal<'a>(principals: impl IntoIterator<Item = &'a str>) -> O
     let (principal, doubt) = principals.into_iter().find_map(doubted)?;
     let what = format!("an ACL probably applies to nobody: {doubt}");
     let next = format!(
-        "add a rule for each user, and remove those that walrusctl acl list --user={} shows",
+        "add the rules again for Group:NAME or for each user, and remove those that walrusctl acl list --user={} shows",
         in_shell(principal)
     );
     Some(warning(FindingCode::AclForForeignPrincipal, principal, what).next(next))
+}
+
+/// A node without `oauth.groups-claim`, in a cluster whose ACLs or roles name `user_group`.
+pub fn user_groups_unused(node: NodeId, user_group: &str) -> Finding {
+    let what = format!(
+        "the ACLs and roles of user groups such as {user_group} apply to nobody at {node}, because \
+         it does not read user groups from tokens"
+    );
+    warning(FindingCode::UserGroupsUnused, node, what)
+        .next("set oauth.groups-claim and restart the node, or remove those ACLs and roles")
 }
 
 pub fn no_history(node: NodeId, why: &str) -> Finding {

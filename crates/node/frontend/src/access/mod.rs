@@ -4,6 +4,7 @@
 //! [`needs`] has one for each API. All questions of a request are answered from one version of the
 //! rules.
 
+mod denied;
 mod needs;
 
 use std::{
@@ -13,17 +14,18 @@ use std::{
 
 use parking_lot::Mutex;
 use tracing::warn;
-use walrus_admin_api::in_shell;
 use walrus_broker::clock::Clock;
 use walrus_config::{Config, Rules};
 use walrus_security::{CLUSTER, Operation, Requester, ResourceType, Rights, Security, user};
 use walrus_wire::{Api, kafka_protocol::error::ResponseError};
 
+use self::denied::Denied;
 pub(crate) use self::needs::{Needs, needs};
 use crate::{
     audit::{Audit, Event},
     codes::Refusal,
     log_limit::LogLimit,
+    login::Identity,
     rejections::Explanation,
 };
 
@@ -84,11 +86,11 @@ impl Authorizer {
         rights
     }
 
-    /// What `principal` may do with a request of this API; without one, at the schema registry.
+    /// What a login may do with a request of this API; without one, at the schema registry.
     pub fn access(
         &self,
         security: &Arc<Security>,
-        principal: &Arc<str>,
+        identity: &Identity,
         host: IpAddr,
         api: impl Into<Option<Api>>,
         clock: Clock,
@@ -98,7 +100,7 @@ impl Authorizer {
         }
         Access(Some(Arc::new(Checked {
             rights: self.rights(security),
-            principal: Arc::clone(principal),
+            identity: identity.clone(),
             host,
             api: api.into(),
             only_logs: self.rules == Rules::Logged,
@@ -116,7 +118,7 @@ pub struct Access(Option<Arc<Checked>>);
 #[derive(Debug)]
 struct Checked {
     rights: Arc<Rights>,
-    principal: Arc<str>,
+    identity: Identity,
     host: IpAddr,
     /// `None` at the schema registry.
     api: Option<Api>,
@@ -306,7 +308,7 @@ impl Checked {
     }
 
     fn requester(&self) -> Requester<'_> {
-        Requester { principal: &self.principal, host: self.host }
+        self.identity.requester(self.host)
     }
 
     /// Whether a rule allows it; nothing is logged.
@@ -327,10 +329,12 @@ impl Checked {
         resource: ResourceType,
         name: &str,
     ) -> Result<(), Refusal> {
-        if self.allows(operation, (resource, name)) {
+        let decision = self.rights.decide(self.requester(), operation, (resource, name));
+        if decision.allowed {
             return Ok(());
         }
-        let Self { principal, host, api, only_logs, denials, clock, .. } = self;
+        let Self { identity, host, api, only_logs, denials, clock, .. } = self;
+        let principal = &identity.principal;
         denials.count.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         let what = format!("{principal} {host} {operation} {resource} {name}");
         if let Some(count) = denials.limit.note(what, clock.uptime()) {
@@ -354,42 +358,13 @@ impl Checked {
         if *only_logs {
             return Ok(());
         }
-        Err(self.refusal(operation, resource, name))
-    }
-
-    fn refusal(&self, operation: Operation, resource: ResourceType, name: &str) -> Refusal {
-        let Self { principal, api, .. } = self;
-        let code = match resource {
-            ResourceType::Topic => ResponseError::TopicAuthorizationFailed,
-            ResourceType::Group => ResponseError::GroupAuthorizationFailed,
-            ResourceType::TransactionalId => ResponseError::TransactionalIdAuthorizationFailed,
-            ResourceType::Cluster | ResourceType::User | ResourceType::Subject => {
-                ResponseError::ClusterAuthorizationFailed
-            }
-            ResourceType::DelegationToken => ResponseError::DelegationTokenAuthorizationFailed,
-        };
-        let user = principal.strip_prefix("User:").unwrap_or(principal);
-        // A consumer reads the group next, and a producer writes. Both include to describe.
-        let useful = match (resource, api) {
-            (ResourceType::Group, Some(Api::FindCoordinator | Api::OffsetFetch)) => Operation::Read,
-            (ResourceType::TransactionalId, Some(Api::FindCoordinator)) => Operation::Write,
-            _ => operation,
-        };
-        let what = match resource {
-            ResourceType::Cluster => "cluster".to_owned(),
-            other => format!("{other}:{name}"),
-        };
-        let why = format!("{principal} has no permission to {operation} {what}");
-        let command =
-            format!("walrusctl acl allow {} {useful} {}", in_shell(user), in_shell(&what));
-        let message = format!("{why}: an administrator can give it with {command}");
+        let denial = Denied { identity, api: *api, operation, resource, name };
+        let (refusal, explanation) = denial.explain(&decision.because);
         let mut denied = self.denied.lock();
         if denied.len() < DENIED_MAX {
-            let next = format!("if it should have the permission: {command}");
-            let explanation = Explanation { why: Some(why), next: Some(next), decided_by: &[] };
-            denied.push(Denial { code, name: name.to_owned(), explanation });
+            denied.push(Denial { code: refusal.code, name: name.to_owned(), explanation });
         }
-        Refusal::new(code, message)
+        Err(refusal)
     }
 }
 

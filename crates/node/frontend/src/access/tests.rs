@@ -25,7 +25,7 @@ fn access(rules: Rules, changes: &[Change], api: Api) -> Access {
     }
     let mut config = Config::default();
     config.security.rules = rules;
-    let alice: Arc<str> = user("alice").into();
+    let alice = Identity::of_user("alice");
     let authorizer = Authorizer::new(&config, Arc::default());
     authorizer.access(&Arc::new(security), &alice, HERE, api, Clock::start())
 }

@@ -1,10 +1,12 @@
 //! The messages of one login.
 
+use std::sync::Arc;
+
 use tokio::sync::Semaphore;
 use walrus_host::{PerProcess, random, spawn_blocking};
 use walrus_login::{
     Mechanism, Secret, credential,
-    oauth::{Bearer, TokenError},
+    oauth::{Bearer, Presented, TokenError},
     plain,
     scram::{Challenge, Opening, ScramError},
 };
@@ -100,7 +102,7 @@ pub enum Proof {
     Password(String),
     /// It knows the password in `security.users-file`.
     FilePassword(String),
-    Token(Bearer),
+    Token(Arc<Bearer>),
 }
 
 /// What follows a message of the client.
@@ -132,8 +134,8 @@ impl Exchange {
                 Ok(Step::Done(check_password(users, user, password).await?, Vec::new()))
             }
             Self::OauthBearer => {
-                let bearer = users.provider.check(message, users.now).await?;
-                Ok(Step::Done(Proof::Token(bearer), Vec::new()))
+                let bearer = users.provider.check(Presented::Sasl(message), users.now).await?;
+                Ok(Step::Done(Proof::Token(Arc::new(bearer)), Vec::new()))
             }
             Self::Scram(mechanism) => {
                 let opening = Opening::read(mechanism, message)?;

@@ -19,6 +19,11 @@ pub struct FileUsers {
 }
 
 impl FileUsers {
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+        let of_scram = self.scram.keys().map(|(name, _)| name);
+        self.plain.keys().chain(of_scram).map(String::as_str)
+    }
+
     /// The users of each listener. Each password takes milliseconds.
     pub fn of_listeners(users: &[FileUser], listeners: &[ClientListener]) -> Vec<Self> {
         let mut all: Vec<Self> = listeners.iter().map(|_| Self::default()).collect();

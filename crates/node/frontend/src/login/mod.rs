@@ -6,12 +6,14 @@
 mod exchange;
 mod file_users;
 mod provider;
+mod roles;
 mod session;
 
 use std::sync::Arc;
 
 use walrus_host::{random, spawn_blocking};
 use walrus_login::{Credential, Mechanism, Secret, credential};
+use walrus_metadata::{Feature, Metadata};
 use walrus_security::{Change, Security};
 use walrus_tls::Acceptor;
 use walrus_types::{ClusterId, TimestampMs};
@@ -20,8 +22,10 @@ pub use self::{
     exchange::{Exchange, LoginError, Proof, Step, check_password},
     file_users::FileUsers,
     provider::Provider,
-    session::{Identity, Session, is_administrator, issued_role, role_of},
+    roles::{Grant, RoleSource, Roles},
+    session::{Identity, Session, is_administrator, issued_role},
 };
+use crate::codes::Refusal;
 
 /// What one listener has of its own.
 #[derive(Debug, Clone)]
@@ -69,6 +73,28 @@ impl Users {
         }
         all.into_iter().min_by_key(|(.., proof)| matches!(proof, Proof::FilePassword(_)))
     }
+}
+
+/// Rejects one change that a user group cannot have, so that the others of its request are made.
+///
+/// # Errors
+/// The cluster has older nodes, or the change is a password.
+pub fn check_user_group(metadata: &Metadata, change: &Change) -> Result<(), Refusal> {
+    if change.gives_to_user_group() && !metadata.features().allows(Feature::UserGroups) {
+        return Err(Refusal::invalid(
+            "ACLs and roles for user groups need a finished upgrade to feature level 5: see \
+             walrusctl cluster features",
+        ));
+    }
+    if let Change::SetCredential { user, .. } = change
+        && metadata.security().is_user_group(user)
+    {
+        return Err(Refusal::invalid(format!(
+            "{user} names a user group, which has no password: its members log in at the identity \
+             provider"
+        )));
+    }
+    Ok(())
 }
 
 /// The digest of a token, which is all that the cluster stores of it.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use parking_lot::RwLock;
 use tokio::{sync::Notify, time::timeout};
 use walrus_config::OauthConfig;
-use walrus_login::oauth::{self, Bearer, Expected, KeySet, TokenError};
+use walrus_login::oauth::{self, Bearer, Expected, KeySet, Presented, TokenError};
 use walrus_types::TimestampMs;
 
 /// How long a token with an unknown key waits for the next read. A login has ten seconds.
@@ -60,34 +60,38 @@ impl Provider {
         self.refresh.notified().await;
     }
 
-    /// Checks the OAUTHBEARER message of a client.
-    pub(super) async fn check(
+    /// Checks the token of a client.
+    ///
+    /// # Errors
+    /// [`TokenError`].
+    pub async fn check(
         &self,
-        message: &[u8],
+        presented: Presented<'_>,
         now: TimestampMs,
     ) -> Result<Bearer, TokenError> {
         let read = self.read.notified();
         let began = std::time::Instant::now();
-        match self.check_now(message, now) {
+        match self.check_now(presented, now) {
             Err(TokenError::UnknownKey) => self.request_refresh(),
             decided => return decided,
         }
         let is_current = timeout(READ_MAX, read).await.is_ok() && self.problem().is_none();
         let waited_ms = i64::try_from(began.elapsed().as_millis()).unwrap_or(i64::MAX);
-        match self.check_now(message, TimestampMs(now.0.saturating_add(waited_ms))) {
+        match self.check_now(presented, TimestampMs(now.0.saturating_add(waited_ms))) {
             Err(TokenError::UnknownKey) if !is_current => Err(TokenError::NoKeySet),
             decided => decided,
         }
     }
 
-    fn check_now(&self, message: &[u8], now: TimestampMs) -> Result<Bearer, TokenError> {
+    fn check_now(&self, presented: Presented<'_>, now: TimestampMs) -> Result<Bearer, TokenError> {
         let expected = Expected {
             issuer: self.config.issuer.as_deref().ok_or(TokenError::Issuer)?,
             audiences: &self.config.audience,
             user_claim: &self.config.user_claim,
+            groups_claim: self.config.groups_claim.as_deref(),
             clock_skew: Duration::from_millis(self.config.clock_skew_ms),
         };
         let now = Duration::from_millis(u64::try_from(now.0).unwrap_or(0));
-        oauth::check(message, &self.keys.read(), expected, now)
+        oauth::check(presented, &self.keys.read(), expected, now)
     }
 }

@@ -1,13 +1,14 @@
 //! Who the client of a connection is, and for how long.
 
 use std::{
+    net::IpAddr,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use walrus_config::{Login, Logins, SecurityConfig};
 use walrus_login::{Mechanism, oauth::Bearer};
-use walrus_security::{PrincipalRules, Role, Security, one_spelling, user};
+use walrus_security::{PrincipalRules, Requester, Role, Security, UserGroups, user};
 use walrus_tls::{Certificate, folder};
 
 use super::exchange::{Exchange, LoginError, Proof};
@@ -24,19 +25,31 @@ pub struct Identity {
     /// `User:` and the name.
     pub principal: Arc<str>,
     /// The subject of a certificate whose organisation gives a role, and that role.
-    role: Option<(Arc<str>, Role)>,
+    pub(super) role: Option<(Arc<str>, Role)>,
     /// Whether the user has a password in the cluster, which can be deleted.
     has_password: bool,
+    /// What the token of the identity provider says, if the user has logged in with one.
+    token: Option<Arc<Bearer>>,
 }
 
 impl Identity {
-    /// A user whose password or token was checked for one request.
+    /// A user whose password was checked for one request.
     pub fn of_user(name: &str) -> Self {
-        Self { principal: user(name).into(), ..Self::nobody() }
+        Self::of_principal(&user(name))
+    }
+
+    /// Somebody of whom only this is known.
+    pub fn of_principal(principal: &str) -> Self {
+        Self { principal: principal.into(), role: None, has_password: false, token: None }
+    }
+
+    pub fn of_token(bearer: Arc<Bearer>) -> Self {
+        let user = Self::of_user(&bearer.user);
+        Self { token: Some(bearer), ..user }
     }
 
     pub fn nobody() -> Self {
-        Self { principal: anonymous(), role: None, has_password: false }
+        Self { principal: anonymous(), role: None, has_password: false, token: None }
     }
 
     /// The owner of a certificate. `None` if it has no role and no rule matches its name.
@@ -48,7 +61,7 @@ impl Identity {
         let whole = || role.map(|_| certificate.subject.clone());
         let name = rules.apply(&certificate.subject).or_else(whole)?;
         let role = role.map(|role| (certificate.subject.as_str().into(), role));
-        Some(Self { principal: user(&name).into(), role, has_password: false })
+        Some(Self { role, ..Self::of_user(&name) })
     }
 
     /// The same for a listener whose certificates come from the CA of a Kafka cluster. That CA knows
@@ -67,11 +80,25 @@ impl Identity {
         self.role.as_ref().map(|(_, role)| *role)
     }
 
-    /// Its role in the admin API.
-    pub fn role(&self, config: &SecurityConfig, security: &Security) -> Option<Role> {
-        match &self.role {
-            Some((subject, issued)) => security.certificate_role(subject, *issued),
-            None => role_of(config, security, &self.principal),
+    pub const fn token(&self) -> Option<&Arc<Bearer>> {
+        self.token.as_ref()
+    }
+
+    pub fn user_groups(&self) -> &UserGroups {
+        let of_token = self.token.as_ref().and_then(|token| token.user_groups.as_ref());
+        of_token.unwrap_or(UserGroups::NONE)
+    }
+
+    /// This user for the ACLs, with a client at `host`.
+    pub fn requester(&self, host: IpAddr) -> Requester<'_> {
+        Requester { principal: &self.principal, user_groups: self.user_groups(), host }
+    }
+
+    /// The principal for the journal. Where a provider makes it an id, a readable name follows it.
+    pub fn author(&self) -> String {
+        match self.token.as_ref().and_then(|token| token.readable_name.as_ref()) {
+            Some(name) => format!("{} ({name})", self.principal),
+            None => self.principal.to_string(),
         }
     }
 
@@ -83,8 +110,7 @@ impl Identity {
     /// Whether the user may have been deleted meanwhile.
     fn is_gone(&self, security: &Security) -> bool {
         let name = self.principal.strip_prefix("User:").unwrap_or(&self.principal);
-        self.has_password
-            && security.users().get(name).is_none_or(|user| user.credentials.is_empty())
+        self.has_password && !security.has_password(name)
     }
 }
 
@@ -110,14 +136,6 @@ fn is_still_administrator(security: &Security, subject: &str) -> bool {
 pub fn is_administrator(security: &Security, principal: &str) -> bool {
     let subject = principal.strip_prefix("User:").unwrap_or(principal);
     issued_role(subject) == Some(Role::Admin) && is_still_administrator(security, subject)
-}
-
-/// The role of a user in the admin API: a super user is an administrator.
-pub fn role_of(config: &SecurityConfig, security: &Security, principal: &str) -> Option<Role> {
-    if config.super_users.iter().any(|user| one_spelling(user) == one_spelling(principal)) {
-        return Some(Role::Admin);
-    }
-    security.role(principal.strip_prefix("User:")?)
 }
 
 /// The login of a connection.
@@ -234,14 +252,16 @@ impl Session {
         proof: &Proof,
         session_max: Option<Duration>,
     ) -> Result<(), LoginError> {
-        let (name, valid, has_password) = match proof {
-            Proof::Password(name) => (name, session_max, true),
-            Proof::FilePassword(name) => (name, session_max, false),
-            Proof::Token(Bearer { user, valid }) => {
-                (user, Some(session_max.unwrap_or(TOKEN_SESSION_MAX).min(*valid)), false)
+        let (identity, valid) = match proof {
+            Proof::Password(name) => {
+                (Identity { has_password: true, ..Identity::of_user(name) }, session_max)
+            }
+            Proof::FilePassword(name) => (Identity::of_user(name), session_max),
+            Proof::Token(bearer) => {
+                let valid = session_max.unwrap_or(TOKEN_SESSION_MAX).min(bearer.valid);
+                (Identity::of_token(Arc::clone(bearer)), Some(valid))
             }
         };
-        let identity = Identity { principal: user(name).into(), role: None, has_password };
         if self.since.is_some() && identity.principal != self.identity.principal {
             return Err(LoginError::OtherUser);
         }

@@ -68,8 +68,8 @@ pub struct Connection {
     next_sample_ms: AtomicU64,
     /// Name and version.
     software: OnceLock<(Box<str>, Box<str>)>,
-    /// `User:` and the name, after a login.
-    user: OnceLock<Arc<str>>,
+    /// Who has logged in last. The user never changes, but a new token can have other user groups.
+    login: Mutex<Option<Identity>>,
     is_encrypted: bool,
     requests: AtomicU64,
     answered: AtomicU64,
@@ -205,7 +205,7 @@ impl Connection {
             client_id: OnceLock::new(),
             next_sample_ms: AtomicU64::new(0),
             software: OnceLock::new(),
-            user: OnceLock::new(),
+            login: Mutex::new(None),
             is_encrypted: false,
             requests: AtomicU64::new(0),
             answered: AtomicU64::new(0),
@@ -383,7 +383,16 @@ impl Connection {
     /// Stores who the client is. Returns whether that was not known before: a connection belongs to
     /// one user.
     pub fn set_user(&self, identity: &Identity) -> bool {
-        self.user.set(Arc::clone(&identity.principal)).is_ok()
+        self.login.lock().replace(identity.clone()).is_none()
+    }
+
+    /// Who has logged in.
+    pub fn identity(&self) -> Option<Identity> {
+        self.login.lock().clone()
+    }
+
+    fn user(&self) -> Option<String> {
+        self.login.lock().as_ref().map(|identity| identity.principal.to_string())
     }
 
     /// Counts a finished request, including those without a response.
@@ -409,9 +418,7 @@ impl Connection {
             address: SocketAddr::new(self.address.ip().to_canonical(), self.address.port())
                 .to_string(),
             client_id: self.client_id.get().map(ToString::to_string),
-            user: Some(
-                self.user.get().map_or_else(|| anonymous().to_string(), ToString::to_string),
-            ),
+            user: Some(self.user().unwrap_or_else(|| anonymous().to_string())),
             tls: Some(self.is_encrypted),
             software: software.map(|(name, _)| name.to_string()),
             software_version: software.map(|(_, version)| version.to_string()),
@@ -462,7 +469,7 @@ impl Connection {
     pub fn caller(&self) -> Caller {
         Caller {
             client: self.client_id().map(str::to_owned),
-            user: self.user.get().map(ToString::to_string),
+            user: self.user(),
             ..Caller::at(self.address.ip())
         }
     }
@@ -475,7 +482,7 @@ impl Connection {
 
     /// Who this is, for the journal.
     pub fn author(&self) -> String {
-        let user = self.user.get().map(ToString::to_string);
+        let user = self.login.lock().as_ref().map(Identity::author);
         walrus_admin_api::event::author(user.as_deref(), self.client_id(), self.address.ip())
     }
 

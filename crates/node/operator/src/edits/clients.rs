@@ -14,18 +14,19 @@ use walrus_config::{Config, Rules};
 use walrus_frontend::login;
 use walrus_metadata::{
     Metadata,
-    security::{Operation, Requester, ResourceType, Rights},
+    security::{Operation, Requester, ResourceType, Rights, UserGroups, user_group_in},
 };
 use walrus_quotas::Kind;
 use walrus_types::NodeId;
 
 use super::survey::Survey;
 
-/// The connections with one client id, user and address.
+/// The connections with the same client id, user, user groups and address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Client<'a> {
     id: &'a str,
     principal: &'a str,
+    user_groups: &'a UserGroups,
     host: IpAddr,
 }
 
@@ -49,11 +50,22 @@ pub(super) fn effects(
     if before.security().rules() != after.security().rules() {
         effects.push(denials(config, both, survey, &clients));
     }
+    if config.oauth.groups_claim.is_none() && adds_user_group(both) {
+        effects.push(
+            "an ACL for a user group applies to nobody until the nodes have oauth.groups-claim"
+                .into(),
+        );
+    }
     effects.extend(deleted_users(both, &clients));
     if before.quotas() != after.quotas() {
         effects.extend(throttles(both, &survey.usage, &clients));
     }
     effects
+}
+
+fn adds_user_group([before, after]: [&Metadata; 2]) -> bool {
+    let mut added = after.security().rules().difference(before.security().rules());
+    added.any(|rule| user_group_in(&rule.principal).is_some())
 }
 
 /// Groups the connections that have a user.
@@ -63,7 +75,9 @@ fn connected(survey: &Survey) -> Clients<'_> {
         let Some(principal) = &connection.user else { continue };
         let Ok(address) = connection.address.parse::<SocketAddr>() else { continue };
         let id = connection.client_id.as_deref().unwrap_or_default();
-        let client = Client { id, principal, host: address.ip() };
+        let of_token = survey.user_groups.get(&(connection.node, connection.connection));
+        let user_groups = of_token.map_or(UserGroups::NONE, |user_groups| user_groups);
+        let client = Client { id, principal, user_groups, host: address.ip() };
         clients.entry(client).or_default().insert(connection.node);
     }
     clients
@@ -134,15 +148,15 @@ fn denials(
     });
     let accesses = accesses(survey);
     let mut denied = Vec::new();
-    for &Client { id, principal, host } in clients.keys() {
+    for &Client { id, principal, user_groups, host } in clients.keys() {
         if login::is_administrator(after.security(), principal) {
             continue;
         }
         let Some(used) = accesses.get(id) else { continue };
+        let who = Requester { principal, user_groups, host };
         for (operation, resource, name) in used {
-            let [was_allowed, is_allowed] = [&old_rights, &new_rights].map(|rights| {
-                rights.decide(Requester { principal, host }, *operation, (*resource, name)).allowed
-            });
+            let [was_allowed, is_allowed] = [&old_rights, &new_rights]
+                .map(|rights| rights.decide(who, *operation, (*resource, name)).allowed);
             if was_allowed && !is_allowed {
                 denied.push(format!(
                     "{id} of {principal} at {host} may no longer {operation} {resource} {name}"

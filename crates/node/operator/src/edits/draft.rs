@@ -444,7 +444,9 @@ impl Draft {
         let role = wanted.role.as_ref().map(|role| access::word("role", role)).transpose()?;
         let mut lines = Vec::new();
         if wanted.has_password && known.credentials.is_empty() {
-            self.propose(Command::ChangeSecurity(vec![users::unknown_password(name)]))?;
+            let change = users::unknown_password(name);
+            walrus_frontend::login::check_user_group(&self.after, &change).map_err(refused)?;
+            self.propose(Command::ChangeSecurity(vec![change]))?;
             lines.push(format!(
                 "create user {name}, who cannot log in until you set a password: walrusctl user \
                  create {}",

@@ -18,13 +18,14 @@ use walrus_broker::{
     GROUPS_TOPIC,
     ask::{self, Request},
 };
-use walrus_metadata::Topic;
+use walrus_metadata::{Topic, security::UserGroups};
 use walrus_types::{NodeId, Offset, PartitionIndex, TopicId};
 
 use super::keys::{self, Sample, SampleKeys};
 use crate::{
     Operator,
     lag::{self, MeasureGroups},
+    memberships::{self, GetMemberships},
     node_stats::others,
     topics::{self, Depth},
     unavailable::Unavailable,
@@ -45,6 +46,8 @@ pub(super) struct Survey {
     pub positions: BTreeMap<String, Positions>,
     pub samples: BTreeMap<TopicId, Sample>,
     pub connections: Vec<Client>,
+    /// By node and number of the connection. Those without user groups are missing.
+    pub user_groups: BTreeMap<(NodeId, u64), Arc<UserGroups>>,
     pub usage: Vec<ClientUsage>,
     /// One sentence for each thing that could not be found out.
     pub unknown: BTreeSet<String>,
@@ -113,6 +116,27 @@ impl Survey {
             }
         }
         self.note_missing("clients", missing);
+        if operator.broker.config.oauth.groups_claim.is_some() {
+            self.take_user_groups(operator).await;
+        }
+    }
+
+    async fn take_user_groups(&mut self, operator: &Operator) {
+        let mut of_nodes = ask::others(&operator.broker, GetMemberships, PATIENCE).await;
+        of_nodes.received.push(memberships::here(operator));
+        self.note_missing("clients' user groups", of_nodes.missing);
+        for of_node in of_nodes.received {
+            let node = of_node.node;
+            if !of_node.is_complete {
+                self.unknown.insert(format!("{node} has too many user groups to report them all"));
+            }
+            for set in of_node.sets {
+                let user_groups = Arc::new(UserGroups::from_iter(set.user_groups));
+                for number in set.connections {
+                    self.user_groups.insert((node, number), Arc::clone(&user_groups));
+                }
+            }
+        }
     }
 
     /// Counts the records without a key among the oldest ones of these topics.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_admin_api::link::{LinkPartition, LinkState};
 use walrus_link::{access::Access, schemas::Summary, topics::SourceWriter};
-use walrus_metadata::{schemas::DIVERGED, security};
+use walrus_metadata::schemas::DIVERGED;
 use walrus_types::Offset;
 
 /// What one site has of one kind: a description of each thing, by its name.
@@ -59,7 +59,7 @@ pub(super) fn of_admins(sites: &[Access; 2], super_users: &[String]) -> BTreeSet
     for site in sites {
         let rules = site.rules.iter().filter(|rule| principals.contains(&rule.principal));
         names.extend(rules.map(ToString::to_string));
-        let users = site.users.keys().filter(|name| principals.contains(&security::user(name)));
+        let users = site.users.keys().filter(|name| principals.contains(&site.principal_of(name)));
         names.extend(users.cloned());
     }
     names

@@ -55,6 +55,15 @@ fn foreign_principal(operator: &Operator) -> Option<Finding> {
     troubles::foreign_principal(principals.filter(is_unknown))
 }
 
+fn user_groups_unused(operator: &Operator) -> Option<Finding> {
+    if operator.broker.config.oauth.groups_claim.is_some() {
+        return None;
+    }
+    let metadata = operator.broker.metadata();
+    let user_group = metadata.security().any_user_group()?;
+    Some(troubles::user_groups_unused(operator.broker.identity.node, user_group))
+}
+
 /// The internal topics that were created before their settings asked for more replicas.
 fn internal_topic_factors(operator: &Operator) -> Vec<Finding> {
     let metadata = operator.broker.metadata();
@@ -95,6 +104,7 @@ pub fn of(operator: &Operator, state: &State) -> SelfStatus {
     found.extend(troubles::promises_not_kept(me.node, &broker.config.node.unkept_promises));
     found.extend(internal_topic_factors(operator));
     found.extend(foreign_principal(operator));
+    found.extend(user_groups_unused(operator));
     let hangs = Some(broker.flush_age()).filter(|age| *age >= FLUSH_HANGS);
     let listed_peers = broker.config.cluster.peers.len();
     SelfStatus {

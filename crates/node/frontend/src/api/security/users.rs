@@ -27,7 +27,7 @@ use crate::{
     Frontend,
     api::Head,
     codes::Refusal,
-    login::{Identity, role_of},
+    login::{Grant, Identity},
     net::replies::Reply,
 };
 
@@ -104,12 +104,14 @@ pub(crate) async fn alter(
     let config = &frontend.broker.config.security;
     let security = Arc::clone(frontend.broker.metadata().security());
     let (names, mut outcomes) = changes(&security, request);
+    let roles = frontend.roles(&security);
+    let is_admin = roles.grant(by).is_some_and(|grant| grant.role == Role::Admin);
     // An admin port without TLS obeys everybody anyway.
-    if config.tls() == Tls::Required && by.role(config, &security) != Some(Role::Admin) {
+    if config.tls() == Tls::Required && !is_admin {
         for (name, outcome) in names.iter().zip(&mut outcomes) {
             let principal = walrus_security::user(name);
             let is_own = by.has_password() && *by.principal == principal;
-            if !is_own && let Some(role) = role_of(config, &security, &principal) {
+            if !is_own && let Some(Grant { role, .. }) = roles.of_user(&principal) {
                 let why = format!(
                     "{name} has the role {role} in the admin API: only an administrator changes its password"
                 );
