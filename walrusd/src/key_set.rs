@@ -18,14 +18,6 @@ use walrus_tls::Connector;
 const PAUSE: Duration = Duration::from_secs(5);
 const DOWNLOAD_MAX: Duration = Duration::from_secs(5);
 const DOWNLOAD_BYTES_MAX: usize = 1 << 20;
-/// Where Debian, Red Hat, SUSE and Alpine keep the CAs that they trust. The library's own search
-/// would take `SSL_CERT_FILE` instead, which names the CA of the bucket.
-const SYSTEM_CAS: [&str; 4] = [
-    "/etc/ssl/certs/ca-certificates.crt",
-    "/etc/pki/tls/certs/ca-bundle.crt",
-    "/etc/ssl/ca-bundle.pem",
-    "/etc/ssl/cert.pem",
-];
 
 /// Reads the keys, and keeps them current until the process ends.
 ///
@@ -64,9 +56,7 @@ fn client(config: &OauthConfig) -> Result<Client> {
     let client = Client::builder()
         .user_agent(concat!("walrusd/", env!("CARGO_PKG_VERSION")))
         .redirect(Policy::none());
-    #[expect(clippy::disallowed_methods, reason = "certificates are real files")]
-    let of_system = || SYSTEM_CAS.map(Path::new).into_iter().find(|at| at.is_file());
-    let trusted = config.ca.as_deref().or_else(of_system).context(
+    let trusted = config.ca.as_deref().or_else(|| walrus_tls::system_cas()).context(
         "this machine has no list of trusted CAs; next: install ca-certificates, or set oauth.ca",
     )?;
     Ok(client.tls_backend_preconfigured(Connector::trusting(trusted)?.config()).build()?)

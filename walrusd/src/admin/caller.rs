@@ -4,6 +4,7 @@
 //! |---|---|
 //! | a client certificate | by its organisation unless that is revoked, or that of the user |
 //! | `Authorization: Bearer TOKEN` | that of the token |
+//! | the same with a token of the identity provider | the greatest of the user and its user groups |
 //! | `Authorization: Basic` | that of the user |
 //! | none, if the port needs no TLS | administrator, as before there were logins |
 
@@ -20,10 +21,11 @@ use axum::{
     serve::IncomingStream,
 };
 use parking_lot::Mutex;
-use walrus_admin_api::{ApiError, Code};
+use walrus_admin_api::{ApiError, Code, in_shell, login::LoginKind};
 use walrus_config::Tls;
-use walrus_frontend::login::{self, Identity, Users};
-use walrus_metadata::security::{Role, Security, user};
+use walrus_frontend::login::{self, Identity, LoginError, Users};
+use walrus_login::oauth::{self, Presented, TokenError};
+use walrus_metadata::security::{Role, Security};
 use walrus_operator::Operator;
 
 use super::{listener::Bounded, sources::Sources};
@@ -53,20 +55,31 @@ impl Connected<IncomingStream<'_, Bounded>> for Caller {
 /// Who sends a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Who {
-    /// The user or token; `None` without a login.
-    name: Option<String>,
-    pub(super) role: Role,
+    pub(super) login: LoginKind,
+    /// The user or token.
+    pub(super) identity: Identity,
+    pub(super) role: Option<Role>,
 }
 
 impl Who {
+    fn of_user(operator: &Operator, login: LoginKind, identity: Identity) -> Self {
+        let metadata = operator.broker.metadata();
+        let grant = operator.frontend.roles(metadata.security()).grant(&identity);
+        Self { login, identity, role: grant.map(|grant| grant.role) }
+    }
+
     /// The name that is recorded: the proved one, else the one that the request claims.
     pub(super) fn actor(&self, claimed: String) -> String {
-        self.name.clone().unwrap_or(claimed)
+        self.name().unwrap_or(claimed)
     }
 
     /// The proved name, if there is one.
-    pub(super) fn name(&self) -> Option<&str> {
-        self.name.as_deref()
+    pub(super) fn name(&self) -> Option<String> {
+        (self.login != LoginKind::None).then(|| self.identity.author())
+    }
+
+    pub(super) fn is_admin(&self) -> bool {
+        self.role == Some(Role::Admin)
     }
 
     /// Checks the role.
@@ -74,17 +87,30 @@ impl Who {
     /// # Errors
     /// The role is too small.
     pub(super) fn need(&self, role: Role) -> Result<(), ApiError> {
-        if self.role >= role {
+        if self.role >= Some(role) {
             return Ok(());
         }
-        let who = self.name.as_deref().unwrap_or("this client");
-        let why = format!("{who} has the role {}, and this needs {role}", self.role);
-        let next = match who.strip_prefix(TOKEN) {
-            Some(name) => format!("walrusctl token create {name} --role {role}"),
-            None => format!("walrusctl user role {} {role}", name_of(who)),
+        let who = self.identity.author();
+        let why = match self.role {
+            Some(own) => format!("{who} has the role {own}, and this needs {role}"),
+            None => format!("{who} has no role in the admin API"),
         };
-        Err(ApiError::new(Code::NoRight, why)
-            .hint(format!("an administrator can change it: {next}")))
+        let principal = &*self.identity.principal;
+        let name = principal.strip_prefix("User:").or_else(|| principal.strip_prefix(TOKEN));
+        let name = in_shell(name.unwrap_or(principal));
+        let hint = match self.login {
+            LoginKind::Provider => format!(
+                "walrusctl whoami shows your user groups; an administrator can give one of them \
+                 the role: walrusctl user role Group:NAME {role}"
+            ),
+            LoginKind::AdminToken => {
+                format!(
+                    "an administrator can change it: walrusctl token create {name} --role {role}"
+                )
+            }
+            _ => format!("an administrator can give the role: walrusctl user role {name} {role}"),
+        };
+        Err(ApiError::new(Code::NoRight, why).hint(hint))
     }
 }
 
@@ -98,22 +124,14 @@ pub(super) fn program(headers: &HeaderMap) -> Option<&str> {
 /// A longer name of a program could push the address out of a journal entry.
 const PROGRAM_BYTES_MAX: usize = 64;
 
+const PORT: &str = "admin port";
+
 /// What stands before the name of a token.
 const TOKEN: &str = "token ";
-
-fn name_of(principal: &str) -> &str {
-    principal.strip_prefix("User:").unwrap_or(principal)
-}
 
 fn starting() -> ApiError {
     let why = "the node is starting and knows no users yet: only certificates are accepted";
     ApiError::new(Code::Starting, why).hint("try again in a moment")
-}
-
-fn no_role(principal: &str) -> ApiError {
-    let name = name_of(principal);
-    ApiError::new(Code::NoRight, format!("{principal} has no role in the admin API"))
-        .hint(format!("an administrator can give one: walrusctl user role {name} viewer"))
 }
 
 /// Passwords that were right a moment ago, by the digest of the header.
@@ -162,7 +180,26 @@ impl Remembered {
     }
 }
 
-/// Finds out who sends a request.
+/// The user of a token of the identity provider. A rejected token is logged, without the token.
+///
+/// # Errors
+/// [`TokenError`].
+pub(super) async fn of_provider_token(
+    operator: &Operator,
+    (address, port): (IpAddr, &str),
+    token: &str,
+) -> Result<Identity, TokenError> {
+    let Users { provider, now, .. } = operator.frontend.users();
+    match Box::pin(provider.check(Presented::Header(token), now)).await {
+        Ok(bearer) => Ok(Identity::of_token(Arc::new(bearer))),
+        Err(why) => {
+            operator.frontend.login_failed(address, None, port, &LoginError::Token(why.clone()));
+            Err(why)
+        }
+    }
+}
+
+/// Finds out who sends a request. That user may have no role.
 ///
 /// # Errors
 /// There is no valid login, and the port needs one.
@@ -174,68 +211,104 @@ pub(super) async fn identify(
     headers: &HeaderMap,
 ) -> Result<Who, ApiError> {
     let operator = sources.operator.get().and_then(Weak::upgrade);
-    if let Some(identity) = &caller.certificate {
-        let role = match operator.as_ref().map(|operator| &operator.broker) {
-            Some(broker) => identity.role(&broker.config.security, broker.metadata().security()),
-            None => identity.issued_role(),
-        };
-        if let Some(role) = role {
-            return Ok(Who { name: Some(identity.principal.to_string()), role });
-        }
+    let login = LoginKind::Certificate;
+    let by_certificate = caller.certificate.clone().map(|identity| match &operator {
+        Some(operator) => Who::of_user(operator, login, identity),
+        None => Who { login, role: identity.issued_role(), identity },
+    });
+    if let Some(who @ Who { role: Some(_), .. }) = by_certificate {
+        return Ok(who);
     }
     let given = headers.get(header::AUTHORIZATION).and_then(|given| given.to_str().ok());
     if let Some(given) = given {
         let who = match &operator {
-            Some(operator) => of_header(operator, remembered, caller.address.ip(), given).await,
+            Some(operator) => of_header(operator, remembered, caller, given).await,
             None => Err(starting()),
         };
         // A proxy in front of an open port passes on logins that are its own.
-        if who.is_ok() || tls != Tls::Off {
+        if tls != Tls::Off || who.as_ref().is_ok_and(|who| who.role.is_some()) {
             return who;
         }
     }
     if tls != Tls::Required {
-        return Ok(Who { name: None, role: Role::Admin });
+        let identity = Identity::nobody();
+        return Ok(Who { login: LoginKind::None, identity, role: Some(Role::Admin) });
     }
-    if let Some(identity) = &caller.certificate {
-        return Err(no_role(&identity.principal));
-    }
-    Err(ApiError::new(Code::NotLoggedIn, "this port needs a login").hint(
-        "walrusctl --tls-dir DIR, with the directory of tls init, which has admin.pem (a node's has not); \
-         a context with a login; or Authorization: Bearer TOKEN",
-    ))
+    by_certificate.ok_or_else(|| no_login(operator.as_deref()))
+}
+
+fn no_login(operator: Option<&Operator>) -> ApiError {
+    let has_provider =
+        operator.is_some_and(|operator| operator.broker.config.oauth.client_id.is_some());
+    let hint = if has_provider {
+        "walrusctl login"
+    } else {
+        "walrusctl --tls-dir DIR, with the directory of tls init, which has admin.pem (a node's has \
+         not); a context with a login; or Authorization: Bearer TOKEN"
+    };
+    ApiError::new(Code::NotLoggedIn, "this port needs a login").hint(hint)
+}
+
+fn invalid_login() -> ApiError {
+    ApiError::new(Code::NotLoggedIn, "the login is not valid, or has expired")
+        .hint("check user and password, or make a new token: walrusctl token create NAME")
 }
 
 async fn of_header(
     operator: &Operator,
     remembered: &Remembered,
-    address: IpAddr,
+    caller: &Caller,
     given: &str,
 ) -> Result<Who, ApiError> {
-    let refused = || {
-        ApiError::new(Code::NotLoggedIn, "the login is not valid, or has expired")
-            .hint("check user and password, or make a new token: walrusctl token create NAME")
-    };
+    let (scheme, secret) = given.split_once(' ').ok_or_else(invalid_login)?;
+    let secret = secret.trim();
+    if scheme.eq_ignore_ascii_case("basic") {
+        let users = operator.frontend.users();
+        let name = remembered.user(operator, users, (caller.address.ip(), PORT), secret).await;
+        let identity = Identity::of_user(&name.ok_or_else(invalid_login)?);
+        return Ok(Who::of_user(operator, LoginKind::Password, identity));
+    }
+    if !scheme.eq_ignore_ascii_case("bearer") {
+        return Err(invalid_login());
+    }
+    if oauth::is_jwt(secret) {
+        of_jwt(operator, caller, secret).await
+    } else {
+        of_admin_token(operator, secret)
+    }
+}
 
+fn of_admin_token(operator: &Operator, secret: &str) -> Result<Who, ApiError> {
     let metadata = operator.broker.metadata();
-    let security = metadata.security();
-    let (scheme, secret) = given.split_once(' ').ok_or_else(refused)?;
-    if scheme.eq_ignore_ascii_case("bearer") {
-        let digest = login::token_digest(secret.trim());
-        let now = operator.broker.clock.now();
-        let valid = |(_, token): &(&String, &walrus_metadata::security::Token)| {
-            login::is_equal(&token.digest, &digest) && token.expires_at > now
-        };
-        let (name, token) = security.tokens().iter().find(valid).ok_or_else(refused)?;
-        return Ok(Who { name: Some(format!("{TOKEN}{name}")), role: token.role });
+    let digest = login::token_digest(secret);
+    let now = operator.broker.clock.now();
+    let mut tokens = metadata.security().tokens().iter();
+    let found =
+        tokens.find(|(_, token)| login::is_equal(&token.digest, &digest) && token.expires_at > now);
+    let (name, token) = found.ok_or_else(invalid_login)?;
+    let identity = Identity::of_principal(&format!("{TOKEN}{name}"));
+    Ok(Who { login: LoginKind::AdminToken, identity, role: Some(token.role) })
+}
+
+async fn of_jwt(operator: &Operator, caller: &Caller, token: &str) -> Result<Who, ApiError> {
+    if operator.broker.config.oauth.key_set.is_none() {
+        let why = "this is a token of an identity provider, and the node has none";
+        return Err(ApiError::new(Code::NotLoggedIn, why)
+            .hint("set oauth.key-set, oauth.issuer and oauth.audience on every node"));
     }
-    if !scheme.eq_ignore_ascii_case("basic") {
-        return Err(refused());
+    if !caller.is_encrypted {
+        let why = "a token of the identity provider is accepted only with TLS";
+        return Err(ApiError::new(Code::NotLoggedIn, why).hint("use https://"));
     }
-    let users = operator.frontend.users();
-    let name = remembered.user(operator, users, (address, "admin port"), secret.trim()).await;
-    let principal = user(&name.ok_or_else(refused)?);
-    let role = login::role_of(&operator.broker.config.security, security, &principal)
-        .ok_or_else(|| no_role(&principal))?;
-    Ok(Who { name: Some(principal), role })
+    match of_provider_token(operator, (caller.address.ip(), PORT), token).await {
+        Ok(identity) => Ok(Who::of_user(operator, LoginKind::Provider, identity)),
+        // The token may be right, so the client keeps it and tries another node.
+        Err(why @ TokenError::NoKeySet) => Err(ApiError::new(Code::Unavailable, why.to_string())
+            .hint("check the identity provider; certificates and passwords work without it")),
+        Err(why @ TokenError::Expired) => {
+            Err(ApiError::new(Code::NotLoggedIn, why.to_string()).hint("walrusctl login"))
+        }
+        Err(why) => Err(ApiError::new(Code::NotLoggedIn, why.to_string())
+            .hint("compare the node's oauth settings with the client at the identity provider")),
+    }
 }

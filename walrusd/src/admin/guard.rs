@@ -17,12 +17,12 @@ use futures::StreamExt as _;
 use walrus_admin_api::{ApiError, Code, event::author};
 use walrus_config::{Config, Tls};
 use walrus_frontend::audit::Event;
-use walrus_metadata::security::{PrincipalRules, Role};
+use walrus_metadata::security::PrincipalRules;
 
 use super::{
     caller::{Caller, Remembered, Who, identify, program},
     sources::Sources,
-    v1::{ROUTES, Refused},
+    v1::{Needed, ROUTES, Refused},
 };
 
 /// The route whose response has no end.
@@ -111,16 +111,16 @@ fn is_probe(route: &str) -> bool {
     matches!(route, "/healthz" | "/readyz" | "/stopz")
 }
 
-/// The smallest role that may use a route, such as `/v1/users/{user}`. `None`: everybody may.
-fn needed(method: &Method, route: &str, open_metrics: bool) -> Option<Role> {
+/// What a caller needs for a route, such as `/v1/users/{user}`. `None`: not even its host is checked.
+fn needed(method: &Method, route: &str, open_metrics: bool) -> Option<Needed> {
     let method = if method == Method::HEAD { "GET" } else { method.as_str() };
     let listed = ROUTES.iter().find(|(listed, _)| listed.split_once(' ') == Some((method, route)));
     match (listed, method) {
-        (Some((_, role)), _) => Some(*role),
+        (Some((_, needed)), _) => Some(*needed),
         (None, "GET") if is_probe(route) || (route == "/metrics" && open_metrics) => None,
         // The metrics, the hooks of tests, and unknown paths.
-        (None, "GET") => Some(Role::Viewer),
-        (None, _) => Some(Role::Admin),
+        (None, "GET") => Some(Needed::Viewer),
+        (None, _) => Some(Needed::Admin),
     }
 }
 
@@ -137,13 +137,18 @@ impl Guard {
             return Err(ApiError::new(Code::NotLoggedIn, "this port uses TLS")
                 .hint("walrusctl --tls-dir DIR, or https:// with the ca.pem of that directory"));
         }
-        let Some(role) = needed else { return Ok(()) };
+        let Some(needed) = needed else { return Ok(()) };
         self.policy.check_host(caller, request.headers())?;
         check_origin(request.headers())?;
+        if needed == Needed::Nothing {
+            return Ok(());
+        }
         let tls = tls.unwrap_or(Tls::Off);
         let headers = request.headers();
         let who = identify(&self.sources, tls, &self.remembered, caller, headers).await?;
-        who.need(role)?;
+        if let Some(role) = needed.role() {
+            who.need(role)?;
+        }
         request.extensions_mut().insert(who);
         Ok(())
     }
@@ -152,7 +157,7 @@ impl Guard {
     async fn login_ended(self, caller: Caller, headers: HeaderMap) {
         while identify(&self.sources, Tls::Required, &self.remembered, &caller, &headers)
             .await
-            .is_ok()
+            .is_ok_and(|who| who.role.is_some())
         {
             tokio::time::sleep(STREAM_CHECK).await;
         }
@@ -205,7 +210,8 @@ pub(super) async fn check(
             if changes {
                 guard.record(&caller, &what, request.extensions().get(), None);
                 let user = request.extensions().get::<Who>().and_then(Who::name);
-                let author = author(user, program(request.headers()), caller.address.ip());
+                let author =
+                    author(user.as_deref(), program(request.headers()), caller.address.ip());
                 return walrus_raft::on_behalf_of(author, next.run(request)).await;
             }
             if request.uri().path() != STREAM || guard.policy.tls != Some(Tls::Required) {
@@ -273,8 +279,9 @@ mod tests {
     /// Who adds a route here has checked that it loses no record and gives no permission.
     #[test]
     fn only_harmless_changes_need_no_administrator() {
-        let changes =
-            ROUTES.iter().filter(|(route, role)| !route.starts_with("GET") && *role < Role::Admin);
+        let changes = ROUTES
+            .iter()
+            .filter(|(route, role)| !route.starts_with("GET") && *role < Needed::Admin);
         let harmless = [
             // It adds an entry with the name of its caller.
             "POST /v1/journal",
@@ -299,21 +306,34 @@ mod tests {
     }
 
     #[test]
+    fn only_the_routes_about_the_login_need_no_role() {
+        let open = ROUTES.iter().filter(|(_, needed)| needed.role().is_none());
+        let open: Vec<_> = open.map(|(route, _)| *route).collect();
+        assert_eq!(open, ["GET /v1/login", "GET /v1/whoami"]);
+    }
+
+    #[test]
     fn reading_needs_the_smallest_role_and_unknown_changes_the_greatest() {
         for (method, path, expected) in [
             ("GET", "/healthz", None),
-            ("GET", "/metrics", Some(Role::Viewer)),
-            ("GET", "/v1/users", Some(Role::Viewer)),
-            ("POST", "/v1/plans", Some(Role::Viewer)),
-            ("POST", "/v1/plans/{plan}/run", Some(Role::Operator)),
-            ("POST", "/v1/operations/{operation}/cancel", Some(Role::Operator)),
-            ("POST", "/v1/transactions/{id}/abort", Some(Role::Operator)),
-            ("POST", "/v1/topics/{topic}/partitions/{partition}/abort-hanging", Some(Role::Admin)),
-            ("POST", "/v1/cluster/join", Some(Role::Admin)),
-            ("PUT", "/v1/users/{user}", Some(Role::Admin)),
-            ("POST", "/v1/gc/unlisted", Some(Role::Admin)),
-            ("POST", "/test/fail", Some(Role::Admin)),
-            ("DELETE", "/healthz", Some(Role::Admin)),
+            ("GET", "/v1/login", Some(Needed::Nothing)),
+            ("GET", "/v1/whoami", Some(Needed::Login)),
+            ("GET", "/metrics", Some(Needed::Viewer)),
+            ("GET", "/v1/users", Some(Needed::Viewer)),
+            ("POST", "/v1/plans", Some(Needed::Viewer)),
+            ("POST", "/v1/plans/{plan}/run", Some(Needed::Operator)),
+            ("POST", "/v1/operations/{operation}/cancel", Some(Needed::Operator)),
+            ("POST", "/v1/transactions/{id}/abort", Some(Needed::Operator)),
+            (
+                "POST",
+                "/v1/topics/{topic}/partitions/{partition}/abort-hanging",
+                Some(Needed::Admin),
+            ),
+            ("POST", "/v1/cluster/join", Some(Needed::Admin)),
+            ("PUT", "/v1/users/{user}", Some(Needed::Admin)),
+            ("POST", "/v1/gc/unlisted", Some(Needed::Admin)),
+            ("POST", "/test/fail", Some(Needed::Admin)),
+            ("DELETE", "/healthz", Some(Needed::Admin)),
         ] {
             let found = needed(&method.parse().unwrap(), path, false);
             assert_eq!(found, expected, "{method} {path}");

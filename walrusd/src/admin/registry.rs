@@ -20,14 +20,14 @@ use walrus_admin_api::{
 };
 use walrus_config::{ClientAuth, Login, Tls};
 use walrus_frontend::{
-    login::{Exchange, Identity, Proof, Step},
+    login::Identity,
     rejections::{self, Attempt, Explanation, reasons},
 };
 use walrus_operator::{Operator, registry};
 use walrus_registry::{Code, Error};
 
 use super::{
-    caller::{Caller, Remembered, program},
+    caller::{Caller, Remembered, of_provider_token, program},
     guard::{Policy, check_origin},
     sources::Sources,
     v1::live,
@@ -157,8 +157,8 @@ impl Port {
             request,
             operator.frontend.registry_access(&identity, address),
         );
-        let user = (identity != Identity::nobody()).then_some(&*identity.principal);
-        let author = author(user, program(&head.headers), address);
+        let user = (identity != Identity::nobody()).then(|| identity.author());
+        let author = author(user.as_deref(), program(&head.headers), address);
         walrus_raft::on_behalf_of(author, response).await
     }
 
@@ -167,15 +167,15 @@ impl Port {
         operator: &Operator,
         caller: &Caller,
         headers: &HeaderMap,
-    ) -> Result<Identity, &'static str> {
+    ) -> Result<Identity, String> {
         let (tls, logins) = operator.frontend.security_of(Default::default());
         if tls == Tls::Required && !caller.is_encrypted {
-            return Err("this port uses TLS: use https://");
+            return Err("this port uses TLS: use https://".into());
         }
         let certificate =
             match (operator.broker.config.security.client_auth, caller.certificate.clone()) {
                 (ClientAuth::Required, None) if caller.is_encrypted => {
-                    return Err("this port needs a client certificate");
+                    return Err("this port needs a client certificate".into());
                 }
                 (ClientAuth::None, _) => None,
                 (_, shown) => shown,
@@ -185,12 +185,13 @@ impl Port {
             if logins.are_possible() { headers.get(header::AUTHORIZATION) } else { None };
         let Some(given) = authorization else {
             let known = certificate.or_else(|| (!logins.are_required()).then(Identity::nobody));
-            return known
-                .ok_or("this port needs a login: set basic.auth.user.info to USER:PASSWORD");
+            return known.ok_or_else(|| {
+                "this port needs a login: set basic.auth.user.info to USER:PASSWORD".into()
+            });
         };
         if !caller.is_encrypted {
             return Err(
-                "passwords and tokens are accepted only with TLS: use https://, and --tls-dir at the nodes",
+                "passwords and tokens are accepted only with TLS: use https://, and --tls-dir at the nodes".into(),
             );
         }
         let (scheme, secret) =
@@ -203,22 +204,13 @@ impl Port {
                 self.remembered.user(operator, users, (address, PORT), secret).await
             }
             "bearer" if logins.has(Login::OauthBearer) => {
-                let message = format!("n,,\u{1}auth=Bearer {secret}\u{1}\u{1}");
-                let step = Box::pin(
-                    Exchange::OauthBearer.advance(&operator.frontend.users(), message.as_bytes()),
-                )
-                .await;
-                let step = step
-                    .inspect_err(|why| operator.frontend.login_failed(address, None, PORT, why));
-                if let Ok(Step::Done(Proof::Token(bearer), _)) = step {
-                    Some(bearer.user)
-                } else {
-                    None
-                }
+                let checked = of_provider_token(operator, (address, PORT), secret).await;
+                return checked.map_err(|why| why.to_string());
             }
             _ => None,
         };
-        user.map(|name| Identity::of_user(&name)).ok_or("the login is not valid, or has expired")
+        let user = user.ok_or("the login is not valid, or has expired")?;
+        Ok(Identity::of_user(&user))
     }
 }
 

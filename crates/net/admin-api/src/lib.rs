@@ -30,6 +30,7 @@ pub mod history;
 pub mod impact;
 pub mod instance;
 pub mod link;
+pub mod login;
 pub mod node;
 pub mod observed;
 pub mod operation;

@@ -13,7 +13,7 @@ use crate::kind;
 pub const PASSWORD_BYTES_MIN: usize = 8;
 
 /// `GET /v1/users`: users with a password or a role. Users who log in with a certificate are listed
-/// only if they have a role.
+/// only if they have a role, and so are user groups, as `Group:NAME`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct UserList {
     pub items: Vec<User>,
@@ -121,6 +121,9 @@ pub struct RuleQuestion {
     pub operation: String,
     pub resource: String,
     pub name: String,
+    /// The user groups in the client's token.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub member_of: Vec<String>,
     /// The IP address of the client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,

@@ -46,6 +46,14 @@ impl Connector {
         Ok(Self::new(files::roots(authority, &files::read(authority)?)?, None))
     }
 
+    /// The same with certificates that are in no file. `origin` stands for its name in errors.
+    ///
+    /// # Errors
+    /// [`TlsError`].
+    pub fn trusting_pem(origin: &str, pem: &str) -> Result<Self, TlsError> {
+        Ok(Self::new(files::roots(Path::new(origin), pem.as_bytes())?, None))
+    }
+
     /// A client that shows a certificate.
     ///
     /// # Errors

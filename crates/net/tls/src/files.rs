@@ -100,6 +100,20 @@ impl Files {
     }
 }
 
+/// Where Debian, Red Hat, SUSE, and Alpine and macOS keep the CAs that they trust.
+const SYSTEM_CAS: [&str; 4] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+    "/etc/ssl/cert.pem",
+];
+
+/// The file with the CAs of the operating system. The search of a library would take
+/// `SSL_CERT_FILE` instead, which at a node names the CA of the bucket.
+pub fn system_cas() -> Option<&'static Path> {
+    SYSTEM_CAS.map(Path::new).into_iter().find(|path| path.is_file())
+}
+
 /// A file without the byte-order mark that some editors write.
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
     let read = fs::read(path).map_err(|error| TlsError::Unread { path: path.into(), error })?;

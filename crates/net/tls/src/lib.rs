@@ -36,7 +36,7 @@ pub use clients::Clients;
 pub use connector::Connector;
 pub use dial::dial;
 pub use error::TlsError;
-pub use files::Files;
+pub use files::{Files, system_cas};
 pub use flaws::{Flaw, FlawKind};
 pub use foreign::{Foreign, ServerNames};
 pub use inspect::inspect;

@@ -19,6 +19,7 @@
 //! | `edits.rs` | `/v1/definition`, `/v1/settings`, `/v1/edits`, `/v1/impact` |
 //! | `gate.rs` | `/v1/gate` |
 //! | `playbooks/` | `/v1/playbooks` |
+//! | `login.rs` | `/v1/login`, `/v1/whoami` |
 //! | `users.rs`, `rules.rs`, `revocations.rs` | `/v1/users`, `/v1/tokens`, `/v1/rules`, `/v1/revocations` |
 //!
 //! Any node answers all requests. Most read its own metadata. For data that only other nodes have
@@ -39,6 +40,7 @@ mod gc;
 mod groups;
 mod history;
 mod links;
+mod login;
 mod nodes;
 mod openapi;
 mod operations;
@@ -66,13 +68,35 @@ pub(super) use self::answer::{Refused, Sent, live, refusal};
 use self::{playbooks::Playbooks, stream::Hub};
 use super::sources::Sources;
 
+/// What a caller needs for a route. Each includes those before it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Needed {
+    Nothing,
+    /// Any login, with or without a role.
+    Login,
+    Viewer,
+    Operator,
+    Admin,
+}
+
+impl Needed {
+    pub(super) const fn role(self) -> Option<Role> {
+        match self {
+            Self::Nothing | Self::Login => None,
+            Self::Viewer => Some(Role::Viewer),
+            Self::Operator => Some(Role::Operator),
+            Self::Admin => Some(Role::Admin),
+        }
+    }
+}
+
 /// Makes the router, the list of roles and the descriptions from the same rows, so that no route
 /// lacks one of them. Only tests compile the descriptions: the program serves the checked-in file.
 macro_rules! routes {
     ($($method:ident $path:literal $role:ident $handler:path { $summary:literal $($details:tt)+ })+) => {
-        /// Each route, as `GET /v1/self`, with the smallest role that may use it.
-        pub(super) const ROUTES: &[(&str, Role)] =
-            &[$((concat!(stringify!($method), " ", $path), Role::$role)),+];
+        /// Each route, as `GET /v1/self`, with what its caller needs.
+        pub(super) const ROUTES: &[(&str, Needed)] =
+            &[$((concat!(stringify!($method), " ", $path), Needed::$role)),+];
 
         pub(super) fn router() -> Router<Sources> {
             Router::new()
@@ -458,6 +482,14 @@ routes! {
         "Stops a playbook run: its runner ends the faults and writes the report"
         .takes::<api::playbook::StopRequest>()
         .returns::<api::playbook::PlaybookRun>()
+    }
+    GET "/v1/login" Nothing login::offer {
+        "The identity provider at which people log in; needs no login"
+        .returns::<api::login::LoginOffer>()
+    }
+    GET "/v1/whoami" Login login::whoami {
+        "The caller's user, user groups, role and ACLs, and where each comes from; needs no role"
+        .returns::<api::login::Whoami>()
     }
     GET "/v1/users" Viewer users::list {
         "Users with a password or a role"

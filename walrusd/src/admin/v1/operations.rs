@@ -56,7 +56,7 @@ pub(super) async fn run(
     Sent(request): Sent<RunRequest>,
 ) -> Answer<Operation> {
     let id: PlanId = id(named)?;
-    if who.role < Role::Admin {
+    if !who.is_admin() {
         let plan = get_plan(&operator, id).await?;
         if plan.wanted.permission() != Permission::OperatorRuns {
             who.need(Role::Admin)?;

@@ -9,7 +9,7 @@ use axum::{Extension, http::Uri};
 use walrus_admin_api::security::{RuleDecision, RuleList, RuleQuestion, RuleRequest, RulesChanged};
 use walrus_config::access::{rule, shown_rule, word};
 use walrus_frontend::login;
-use walrus_metadata::security::{self, Because, Change, Requester};
+use walrus_metadata::security::{self, Because, Change, Requester, user_group_in};
 use walrus_tls::folder::ADMINS;
 
 use super::{
@@ -56,14 +56,17 @@ pub(super) async fn test(
     Live(operator): Live,
     Sent(question): Sent<RuleQuestion>,
 ) -> Answer<RuleDecision> {
-    let RuleQuestion { principal, operation, resource, name, host } = question;
+    let RuleQuestion { principal, operation, resource, name, member_of, host } = question;
     let host = match host {
         Some(host) => word("host", &host)?,
         None => IpAddr::V4(Ipv4Addr::LOCALHOST),
     };
     let rights = operator.frontend.authorizer.rights(operator.broker.metadata().security());
     let of = (word("resource", &resource)?, name.as_str());
-    let who = Requester { principal: &principal, host };
+    // A user group stands for a member who has no ACLs of its own.
+    let as_member = user_group_in(&principal).map(str::to_owned);
+    let user_groups = &member_of.into_iter().chain(as_member).collect();
+    let who = Requester { principal: &principal, user_groups, host };
     let operation = word("operation", &operation)?;
     if login::is_administrator(operator.broker.metadata().security(), &principal) {
         let because = format!("certificates with O={ADMINS} are above the rules");

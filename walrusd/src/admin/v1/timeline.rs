@@ -1,6 +1,6 @@
 //! What has happened: timelines, client instances, the way of records, and traces.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 use axum::{Extension, extract::ConnectInfo, http::Uri};
 use walrus_admin_api::{
@@ -10,7 +10,7 @@ use walrus_admin_api::{
     timeline::{LINES_MAX, Timeline},
     trace::{TracePage, TraceRequest},
 };
-use walrus_metadata::security::{Operation, ResourceType, Role};
+use walrus_metadata::security::{Operation, ResourceType};
 use walrus_operator::timeline::{self, When};
 use walrus_timeline::Window;
 use walrus_types::TimestampMs;
@@ -67,18 +67,20 @@ pub(super) async fn follow(
     ConnectInfo(caller): ConnectInfo<Caller>,
     Sent(request): Sent<FollowRequest, REQUEST_BYTES_MAX>,
 ) -> Answer<Followed> {
-    let principal: Arc<str> = who.name().unwrap_or_default().into();
     let access = operator.frontend.authorizer.access(
         operator.broker.metadata().security(),
-        &principal,
+        &who.identity,
         caller.address.ip(),
         None,
         operator.broker.clock,
     );
-    let may =
-        |operation, kind, name: &str| who.role == Role::Admin || access.may(operation, kind, name);
+    let may = |operation, kind, name: &str| who.is_admin() || access.may(operation, kind, name);
     if !may(Operation::Read, ResourceType::Topic, &request.topic) {
-        let why = format!("{principal} has no permission to read topic {:?}", request.topic);
+        let why = format!(
+            "{} has no permission to read topic {:?}",
+            who.identity.author(),
+            request.topic
+        );
         let hint = "an administrator can give it: walrusctl acl allow USER read topic:TOPIC";
         return Err(ApiError::new(Code::NoRight, why).hint(hint).into());
     }
