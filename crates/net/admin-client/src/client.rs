@@ -232,6 +232,11 @@ impl Client {
         Err(ClientError::of_all(failures))
     }
 
+    /// An endpoint that responds, else the first.
+    pub async fn endpoint_alive(&self) -> &Endpoint {
+        &self.endpoints[self.first_alive().await]
+    }
+
     /// The number of the first endpoint that answers a probe. The request itself is not sent twice: a
     /// node that hangs would carry it out when it wakes up.
     async fn first_alive(&self) -> usize {

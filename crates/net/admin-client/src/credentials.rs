@@ -3,9 +3,17 @@
 use std::{io, path::Path, process::Command, sync::Arc};
 
 use serde::{Deserialize, Serialize};
+use walrus_admin_api::Endpoint;
 use walrus_host::net::TcpStream;
-use walrus_login::{Secret, plain};
+use walrus_kafka_client::Security;
+use walrus_login::{Secret, oauth, plain};
+use walrus_sso::{Session, SsoError};
 use walrus_tls::{Connector, Files, Stream, TlsError, folder};
+
+use crate::{
+    authorization::{Authorization, Lender, Token},
+    login_file,
+};
 
 /// Why the login of a context or of the environment cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -24,6 +32,8 @@ pub enum CredentialsError {
     Half,
     #[error("a user needs a password-file, and the other way round")]
     NoPassword,
+    #[error("{0}; next: walrusctl login")]
+    Stored(#[from] SsoError),
 }
 
 /// What a context says about the login. Secrets stand in files of their own, never here.
@@ -84,8 +94,7 @@ impl LoginSettings {
 pub struct Credentials {
     settings: Arc<LoginSettings>,
     tls: Option<Connector>,
-    /// The value of the header `Authorization`.
-    authorization: Option<Secret>,
+    authorization: Authorization,
     /// For the Kafka protocol.
     login: Option<(String, Secret)>,
 }
@@ -97,44 +106,105 @@ impl Credentials {
     /// [`CredentialsError`].
     pub fn load(settings: &LoginSettings) -> Result<Self, CredentialsError> {
         let settings = Arc::new(settings.clone().resolved());
-        let mut authorization = settings.token.as_ref().map(bearer);
+        let mut token = settings.token.clone();
         if let Some(path) = &settings.token_file {
-            authorization = Some(bearer(&secret_in(path)?));
+            token = Some(secret_in(path)?);
         }
         if let [program, arguments @ ..] = settings.exec.as_slice() {
-            authorization = Some(bearer(&printed_by(program, arguments)?));
+            token = Some(printed_by(program, arguments)?);
         }
         let login = match (&settings.user, &settings.password_file) {
             (Some(user), Some(path)) => Some((user.clone(), secret_in(path)?)),
             (None, None) => None,
             (Some(_), None) | (None, Some(_)) => return Err(CredentialsError::NoPassword),
         };
-        if let Some((user, password)) = &login
-            && authorization.is_none()
-        {
-            authorization = Some(basic(user, password));
-        }
+        let authorization = match (token, &login) {
+            (Some(token), _) => Authorization::Token(Token::Fixed(token)),
+            (None, Some((user, password))) => basic(user, password),
+            (None, None) => Authorization::None,
+        };
         Ok(Self { tls: connector(&settings)?, settings, authorization, login })
     }
 
-    /// The login of another user at the same cluster. It keeps only the authority of this one, so
-    /// that the user gets nothing by this program's certificate, token or registry.
+    /// The same for the cluster at these endpoints. If the settings have no login, that of
+    /// `walrusctl login` is used.
+    ///
+    /// # Errors
+    /// [`CredentialsError`].
+    pub fn for_cluster(
+        endpoints: &[Endpoint],
+        settings: &LoginSettings,
+    ) -> Result<Self, CredentialsError> {
+        let mut credentials = Self::load(settings)?;
+        if !credentials.has_login()
+            && let Some(file) = login_file(endpoints, &credentials)?
+            && let Some(session) = Session::of_file(file)?
+        {
+            credentials.authorization = Authorization::Token(Token::Renewed(Arc::new(session)));
+        }
+        Ok(credentials)
+    }
+
+    /// No login, at the same cluster. It keeps only the authority of this one, so that another user
+    /// gets nothing by this program's certificate, token or registry.
     ///
     /// # Errors
     /// The file of the authority cannot be used.
-    pub fn of_user(&self, user: &str, password: Secret) -> Result<Self, CredentialsError> {
-        let settings = LoginSettings { ca: self.settings.ca.clone(), ..LoginSettings::default() };
-        let authorization = Some(basic(user, &password));
-        Ok(Self {
-            authorization,
-            login: Some((user.to_owned(), password)),
-            ..Self::load(&settings)?
-        })
+    pub fn of_nobody(&self) -> Result<Self, CredentialsError> {
+        Self::load(&LoginSettings { ca: self.settings.ca.clone(), ..LoginSettings::default() })
     }
 
-    /// For a server that is not a node.
-    pub fn of(tls: Option<Connector>, authorization: Option<Secret>) -> Self {
+    #[must_use]
+    pub fn with_password(self, user: &str, password: Secret) -> Self {
+        let authorization = basic(user, &password);
+        Self { authorization, login: Some((user.to_owned(), password)), ..self }
+    }
+
+    #[must_use]
+    pub fn with_session(self, session: Arc<Session>) -> Self {
+        Self { authorization: Authorization::Token(Token::Renewed(session)), login: None, ..self }
+    }
+
+    /// At admin ports, these use whichever login the lender has at the time of a request.
+    #[must_use]
+    pub fn borrowing(self, lender: Lender) -> Self {
+        Self { authorization: Authorization::Borrowed(lender), login: None, ..self }
+    }
+
+    /// Lets the clients of `lender` use this password or token from now on.
+    pub fn lend(&self, lender: &Lender) {
+        lender.set(self.authorization.clone());
+    }
+
+    /// For a server that is not a node. `header` is the value of `Authorization`.
+    pub fn of(tls: Option<Connector>, header: Option<Secret>) -> Self {
+        let authorization = header.map(Authorization::Header).unwrap_or_default();
         Self { tls, authorization, ..Self::default() }
+    }
+
+    /// Whether there is a certificate, a password or a token.
+    pub fn has_login(&self) -> bool {
+        self.settings.certificate.is_some() || !matches!(self.authorization, Authorization::None)
+    }
+
+    /// TLS and login for the client port.
+    pub fn for_kafka(&self) -> Security {
+        match (&self.tls, self.provider_token()) {
+            (Some(tls), Some(token)) => Security::with_tokens(tls.clone(), Arc::new(token.clone())),
+            _ => Security::new(self.tls.clone(), self.login.clone()),
+        }
+    }
+
+    /// Whether the login at the client port is a token of the identity provider.
+    pub fn is_single_sign_on(&self) -> bool {
+        self.provider_token().is_some()
+    }
+
+    fn provider_token(&self) -> Option<&Token> {
+        let Authorization::Token(token) = &self.authorization else { return None };
+        let is_only_login = self.login.is_none() && self.settings.certificate.is_none();
+        let is_of_admin_api = matches!(token, Token::Fixed(text) if !oauth::is_jwt(text.expose()));
+        (is_only_login && !is_of_admin_api).then_some(token)
     }
 
     /// The files of this login, for another process. `tls_dir` is replaced by its files.
@@ -156,8 +226,8 @@ impl Credentials {
         self.login.as_ref()
     }
 
-    pub(crate) const fn authorization(&self) -> Option<&Secret> {
-        self.authorization.as_ref()
+    pub(crate) const fn authorization(&self) -> &Authorization {
+        &self.authorization
     }
 
     /// Encrypts a connection, if the cluster uses TLS.
@@ -205,16 +275,15 @@ fn connector(settings: &LoginSettings) -> Result<Option<Connector>, CredentialsE
     }))
 }
 
-fn basic(user: &str, password: &Secret) -> Secret {
-    Secret::new(format!("Basic {}", plain::to_basic(user, password)))
-}
-
-fn bearer(token: &Secret) -> Secret {
-    Secret::new(format!("Bearer {}", token.expose()))
+fn basic(user: &str, password: &Secret) -> Authorization {
+    Authorization::Header(Secret::new(format!("Basic {}", plain::to_basic(user, password))))
 }
 
 /// The first line of a file that only its owner can read.
-fn secret_in(path: &str) -> Result<Secret, CredentialsError> {
+///
+/// # Errors
+/// [`CredentialsError`].
+pub fn secret_in(path: &str) -> Result<Secret, CredentialsError> {
     use std::os::unix::fs::PermissionsExt as _;
     let unread = |error| CredentialsError::Unread { path: path.to_owned(), error };
     let mode = std::fs::metadata(path).map_err(unread)?.permissions().mode();
@@ -262,6 +331,24 @@ mod tests {
         Some(file.path().display().to_string())
     }
 
+    fn header(credentials: &Credentials) -> String {
+        let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+        let header = runtime.block_on(credentials.authorization().header());
+        header.unwrap().unwrap().expose().to_owned()
+    }
+
+    #[test]
+    fn a_borrowed_login_is_the_one_that_was_lent_last_and_only_for_admin_ports() {
+        let lender = Lender::default();
+        let borrowed = Credentials::default().borrowing(lender.clone());
+        for user in ["alice", "bob"] {
+            let own = Credentials::default().with_password(user, Secret::new("x".into()));
+            own.lend(&lender);
+            assert_eq!(header(&borrowed), header(&own));
+        }
+        assert!(borrowed.login().is_none() && !borrowed.is_single_sign_on());
+    }
+
     #[test]
     fn secrets_come_from_files_that_only_their_owner_can_read() {
         let good = file("secret\r\n", 0o600);
@@ -273,7 +360,7 @@ mod tests {
             })
         };
         let loaded = of(&good).unwrap();
-        assert_eq!(loaded.authorization().unwrap().expose(), "Bearer secret");
+        assert_eq!(header(&loaded), "Bearer secret");
         assert!(matches!(of(&open), Err(CredentialsError::Open { .. })));
         assert!(matches!(of(&file("\n", 0o600)), Err(CredentialsError::Empty { .. })));
     }
@@ -291,6 +378,6 @@ mod tests {
         }
         let exec = vec!["echo".to_owned(), "abc".to_owned()];
         let loaded = Credentials::load(&LoginSettings { exec, ..nothing() }).unwrap();
-        assert_eq!(loaded.authorization().unwrap().expose(), "Bearer abc");
+        assert_eq!(header(&loaded), "Bearer abc");
     }
 }

@@ -13,6 +13,7 @@ use hyper::{
 use hyper_util::rt::TokioIo;
 use tokio::time::timeout;
 use walrus_admin_api::Endpoint;
+use walrus_login::Secret;
 use walrus_tls::Stream;
 
 use crate::{ClientError, Credentials};
@@ -27,6 +28,12 @@ const ANSWER_BYTES_MAX: usize = 64 << 20;
 pub struct AdminPort<'a> {
     pub at: &'a Endpoint,
     pub credentials: &'a Credentials,
+}
+
+/// A connection for one request, and its login.
+pub(crate) struct Connected {
+    stream: Stream,
+    authorization: Option<Secret>,
 }
 
 impl AdminPort<'_> {
@@ -51,14 +58,18 @@ impl AdminPort<'_> {
         self.within(answer_max, exchange).await
     }
 
-    pub(crate) async fn connect(self) -> Result<Stream, ClientError> {
+    pub(crate) async fn connect(self) -> Result<Connected, ClientError> {
+        // A token is renewed before the time limit of the request begins.
+        let authorization = self.credentials.authorization().header().await.map_err(|error| {
+            ClientError::Refused { endpoint: self.at.clone(), error, lists_routes: false }
+        })?;
         let connecting = async {
             let stream = walrus_tls::dial((self.at.host(), self.at.port())).await?;
             stream.set_nodelay(true)?;
             self.credentials.begin(self.at.host(), stream).await
         };
         let why = match timeout(CONNECT_MAX, connecting).await {
-            Ok(Ok(stream)) => return Ok(stream),
+            Ok(Ok(stream)) => return Ok(Connected { stream, authorization }),
             Ok(Err(why)) => why.to_string(),
             Err(_elapsed) => format!("no connection within {CONNECT_MAX:?}"),
         };
@@ -68,7 +79,7 @@ impl AdminPort<'_> {
     /// Waits until the response begins.
     pub(crate) async fn send(
         self,
-        stream: Stream,
+        Connected { stream, authorization }: Connected,
         mut request: Builder,
         body: Option<Bytes>,
     ) -> Result<Response<Incoming>, ClientError> {
@@ -76,7 +87,7 @@ impl AdminPort<'_> {
             request.header(header::HOST, self.at.to_string()).header(header::CONNECTION, "close");
         // This is also the client id on the Kafka port, so the journal has one name for both.
         request = request.header(header::USER_AGENT, "walrus");
-        if let Some(authorization) = self.credentials.authorization() {
+        if let Some(authorization) = authorization {
             request = request.header(header::AUTHORIZATION, authorization.expose());
         }
         if body.is_some() {

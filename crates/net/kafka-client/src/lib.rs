@@ -73,6 +73,7 @@ pub use records::Page;
 pub use security::Security;
 pub use session::{Answer, Session};
 pub use streams::StreamsMember;
+pub use token::SuppliesTokens;
 pub use topics::{Config, ConfigChange, NewTopic, Partition, Topic};
 /// `host:port` of a node's client port.
 pub use walrus_admin_api::Endpoint;

@@ -1,6 +1,7 @@
 //! TLS and login of a client.
 
 use std::{
+    collections::BTreeMap,
     io,
     sync::{
         Arc,
@@ -12,7 +13,10 @@ use walrus_host::net::TcpStream;
 use walrus_login::{Mechanism, Secret};
 use walrus_tls::{Connector, Stream};
 
-use crate::login::Login;
+use crate::{
+    login::Login,
+    token::{Supplied, SuppliesTokens, TokenSource},
+};
 
 /// How a client connects and who it is. The default uses neither TLS nor a login.
 #[derive(Debug, Clone, Default)]
@@ -39,6 +43,13 @@ impl Security {
     pub fn plain(tls: Option<Connector>, login: Option<(String, Secret)>) -> Self {
         let plain = |(user, password)| Login::Plain(user, password);
         Self { tls, logins: login.into_iter().map(plain).collect(), ..Self::default() }
+    }
+
+    /// A client that logs in with OAUTHBEARER, which needs TLS.
+    pub fn with_tokens(tls: Connector, supplier: Arc<dyn SuppliesTokens>) -> Self {
+        let source = TokenSource::Supplied(Supplied(supplier));
+        let login = Login::Token { source, extensions: BTreeMap::new() };
+        Self { tls: Some(tls), logins: [login].into(), ..Self::default() }
     }
 
     /// Encrypts a connection, if the cluster uses TLS.

@@ -1,8 +1,10 @@
 //! Where the token for OAUTHBEARER comes from.
 
 use std::{
+    fmt,
     io::{self, Read},
     path::PathBuf,
+    pin::Pin,
     process::{Child, Command, Stdio},
     sync::Arc,
     time::Duration,
@@ -33,13 +35,32 @@ pub(crate) enum TokenSource {
     /// The file is read for each login, so that another program can renew the token.
     File(PathBuf),
     Command(TokenCommand),
+    Supplied(Supplied),
 }
+
+/// Has a token for each login, and renews it by itself.
+pub trait SuppliesTokens: fmt::Debug + Send + Sync {
+    /// A token that has not expired, or the reason why there is none.
+    fn token(&self) -> Pin<Box<dyn Future<Output = Result<Secret, String>> + Send + '_>>;
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Supplied(pub(crate) Arc<dyn SuppliesTokens>);
+
+impl PartialEq for Supplied {
+    fn eq(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+}
+
+impl Eq for Supplied {}
 
 impl TokenSource {
     pub(crate) async fn token(&self) -> Result<Secret, String> {
         match self {
             Self::File(file) => secret_file::read(file),
             Self::Command(command) => Box::pin(command.token()).await,
+            Self::Supplied(Supplied(supplier)) => supplier.token().await,
         }
     }
 }

@@ -16,7 +16,6 @@ use walrus_kafka_client::{Client as Kafka, ConfigChange, ResponseError};
 use crate::{
     admin,
     error::Error,
-    login,
     undo::{Leftover, Undo},
 };
 
@@ -146,7 +145,7 @@ pub async fn undo(undo: &Undo, login: &Credentials) -> Result<(), Error> {
 
 fn kafka(bootstrap: &[String], login: &Credentials) -> Kafka {
     let bootstrap = bootstrap.iter().filter_map(|at| at.parse().ok()).collect();
-    Kafka::new(bootstrap, walrus_kafka_client::Limits::default()).secured(login::for_kafka(login))
+    Kafka::new(bootstrap, walrus_kafka_client::Limits::default()).secured(login.for_kafka())
 }
 
 fn gone_is_fine(done: Result<(), walrus_kafka_client::Error>) -> Result<(), Error> {

@@ -6,7 +6,6 @@ use std::{
 };
 
 use walrus_admin_client::{Client, Credentials};
-use walrus_kafka_client::Security;
 use walrus_login::Secret;
 
 use crate::{
@@ -20,11 +19,6 @@ const PASSWORD: &str = "WALRUS_LOAD_PASSWORD";
 /// The login for a cluster. Kafka clusters have none.
 pub fn of(admin: Option<&Client>) -> Credentials {
     admin.map(Client::credentials).cloned().unwrap_or_default()
-}
-
-/// TLS and login for the client port, as for the admin port.
-pub fn for_kafka(login: &Credentials) -> Security {
-    Security::new(login.tls().cloned(), login.login().cloned())
 }
 
 /// Adds the login to a command line of `walrus-load`. The password goes by the environment, which
@@ -59,9 +53,14 @@ pub fn pass_tunnelled(load: &mut Command, password: &Secret) {
 /// Checks that this `walrus-load` can use the login.
 ///
 /// # Errors
-/// It was built without TLS.
+/// It was built without TLS, or the login is a token.
 pub fn check(load: &Path, login: &Credentials) -> Result<(), Error> {
     let what = "the clients of the playbook cannot connect to this cluster";
+    if login.is_single_sign_on() {
+        let why = "they cannot log in with a token of the identity provider; next: use a context \
+                   with a password or a certificate";
+        return Err(Error::new(Kind::Refused, what, why));
+    }
     let mut command = Command::new(load);
     pass_to(command.arg("check-properties").env("RUST_BACKTRACE", "0"), login);
     let output = command.stdin(Stdio::null()).output().map_err(|why| Error::failed(what, why))?;

@@ -80,7 +80,7 @@ async fn found(
     admin: Option<Client>,
     commands: &BTreeMap<NodeId, Commands>,
 ) -> Result<Cluster, Error> {
-    let security = login::for_kafka(&login::of(admin.as_ref()));
+    let security = login::of(admin.as_ref()).for_kafka();
     let kafka = kafka(&bootstrap)?.secured(security.clone());
     let racks: BTreeMap<NodeId, Option<String>> = match &admin {
         Some(admin) => {

@@ -16,6 +16,7 @@ fn login(text: &str) -> Result<String, String> {
         Login::Plain(user, password) => format!("PLAIN {user} {}", password.expose()),
         Login::Token { source: TokenSource::File(file), .. } => file.display().to_string(),
         Login::Token { source: TokenSource::Command(_), .. } => "a command".to_owned(),
+        Login::Token { source: TokenSource::Supplied(_), .. } => unreachable!("no file has one"),
     };
     Ok(read(text)?.logins.iter().map(shown).collect::<Vec<_>>().join(" | "))
 }

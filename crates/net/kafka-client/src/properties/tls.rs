@@ -6,10 +6,6 @@ use walrus_tls::{Connector, Files, Foreign, ServerNames};
 
 use super::file::Properties;
 
-/// Where Debian and Red Hat have the public CAs.
-const SYSTEM_CAS: [&str; 2] =
-    ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt"];
-
 const AUTHORITY: &[&str] = &["ssl.ca.location", "ssl.truststore.location"];
 const AUTHORITY_PASSWORD: &[&str] = &["ssl.truststore.password"];
 const CERTIFICATE: &[&str] = &["ssl.certificate.location", "ssl.keystore.location"];
@@ -27,7 +23,7 @@ pub(super) fn connector(properties: &Properties<'_>) -> Result<Connector, String
                    ssl.key.location";
         return Err(why.into());
     }
-    let system = || SYSTEM_CAS.iter().map(PathBuf::from).find(|path| path.is_file());
+    let system = || walrus_tls::system_cas().map(PathBuf::from);
     let authority = properties.path(AUTHORITY).or_else(system);
     let authority = authority.ok_or("set ssl.ca.location to a PEM file")?;
     let own = properties.path(CERTIFICATE).map(|certificate| {
