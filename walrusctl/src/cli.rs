@@ -72,7 +72,7 @@ pub use self::{
     raft::Raft,
     restart::{Impact, Restart},
     schema::{Schema, SchemaFile, SchemaImport, Versioned},
-    security::{Acl, Role, RoleOrNone, Token, User, Who},
+    security::{Acl, Login, Role, RoleOrNone, Token, User, Who},
     segment::{Place, Rollover, Segment},
     shell::Shell,
     timeline::{FollowRecords, Timeline, Trace},
@@ -420,6 +420,17 @@ Examples:
         #[command(subcommand)]
         verb: History,
     },
+    Login(Login),
+    /// End the login at the identity provider, and remove its tokens from this machine
+    #[command(after_help = "\
+Example:
+  walrusctl logout")]
+    Logout,
+    /// Show who you are to the cluster: user, user groups, role and ACLs, and where each comes from
+    #[command(after_help = "\
+Example:
+  walrusctl whoami")]
+    Whoami,
     /// Create users, and set what they may do through the admin API
     User {
         #[command(subcommand)]

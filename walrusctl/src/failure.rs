@@ -4,7 +4,8 @@ use std::{fmt, process::ExitCode};
 
 use serde_json::json;
 use walrus_admin_api::{API_VERSION, ApiError, Code, LastResort, advice_lines, printable};
-use walrus_admin_client::ClientError;
+use walrus_admin_client::{ClientError, CredentialsError};
+use walrus_sso::SsoError;
 
 /// The next step if no admin port accepts a connection.
 pub(crate) const CHECK_ENDPOINT: &str =
@@ -84,6 +85,10 @@ impl Failure {
     /// An error in what the user has typed.
     pub fn usage(error: ApiError) -> Self {
         Self { exit: Exit::Usage, code: "usage".into(), ..error.into() }
+    }
+
+    pub(crate) fn unusable_login(why: impl fmt::Display) -> Self {
+        Self::new(Exit::Usage, "the login cannot be used", why)
     }
 
     /// With a next step.
@@ -191,6 +196,21 @@ impl Failure {
         let mut failure: Self = why.into();
         "the node is too old for this command".clone_into(&mut failure.message);
         failure.next("use a node that is already upgraded: --endpoint HOST:ADMINPORT")
+    }
+}
+
+impl From<CredentialsError> for Failure {
+    fn from(error: CredentialsError) -> Self {
+        match error {
+            CredentialsError::Stored(why) => why.into(),
+            other => Self::unusable_login(other),
+        }
+    }
+}
+
+impl From<SsoError> for Failure {
+    fn from(error: SsoError) -> Self {
+        ApiError::from(error).into()
     }
 }
 

@@ -34,13 +34,13 @@ use std::{
 
 use walrus_admin_api::Endpoint;
 use walrus_admin_client::{
-    Client, Credentials, LoginSettings,
+    Client, Credentials,
     context::{Asked, Chosen, Config},
 };
 
 use crate::{
     cli::{Args, Command, Link, Playbook},
-    cmd::{completions, context, history, observed, playbook, playbook_run, shell, tls},
+    cmd::{completions, context, history, login, observed, playbook, playbook_run, shell, tls},
     failure::{Exit, Failure},
     out::Console,
     target::{Flags, Target},
@@ -92,19 +92,17 @@ impl Environment {
 
 /// A client of a cluster, with its login.
 fn client_of(target: Target, answer_max: Duration) -> Result<Client, Failure> {
-    let unusable = |why: String| Failure::new(Exit::Usage, "the login cannot be used", why);
-    let load =
-        |login: &LoginSettings| Credentials::load(login).map_err(|why| unusable(why.to_string()));
     match target {
         Target::Walrus(Chosen { context, .. }) if context.kafka.is_some() => {
             Err(observed::only_walrus())
         }
         Target::Walrus(Chosen { context, .. }) => {
-            Ok(Client::new(context.endpoints, answer_max).with_credentials(load(&context.login)?))
+            let credentials = Credentials::for_cluster(&context.endpoints, &context.login)?;
+            Ok(Client::new(context.endpoints, answer_max).with_credentials(credentials))
         }
         Target::Kafka(kafka, registry) => {
-            let client = Client::observing(&kafka, answer_max).map_err(unusable)?;
-            Ok(client.with_credentials(load(&registry)?))
+            let client = Client::observing(&kafka, answer_max).map_err(Failure::unusable_login)?;
+            Ok(client.with_credentials(Credentials::load(&registry)?))
         }
     }
 }
@@ -198,6 +196,11 @@ pub fn run(mut args: Args, console: &Console) -> Result<(), Failure> {
             client_of(Target::Walrus(chosen), args.answer_timeout)
         };
         return playbook_run::run(run, choose, console);
+    }
+    if matches!(args.command, Command::Login(_) | Command::Logout) {
+        let config = context::config(args.config.as_deref())?.1;
+        let chosen = config.choose(asked).map_err(context::not_chosen)?;
+        return login::run(&args, environment.with_login(chosen, args.tls_dir.as_deref()), console);
     }
     let client = client_for(&mut args, &environment, console)?;
     if console.can_ask() {

@@ -1,4 +1,4 @@
-//! `walrusctl user`, `acl` and `token`.
+//! `walrusctl login`, `user`, `acl` and `token`.
 
 use std::{net::IpAddr, path::PathBuf};
 
@@ -8,6 +8,25 @@ use super::{
     action::{Action, InForm, Permission, WayBack},
     order::Consent,
 };
+
+/// Log in at the identity provider of the cluster
+///
+/// The cluster names its provider, so the context needs only endpoints and a CA. Afterwards
+/// walrusctl and walrus-tui use this login on every port, and renew it by themselves.
+#[derive(Debug, Clone, Copy, clap::Args)]
+#[command(after_help = "\
+Examples:
+  walrusctl context create prod --endpoint node1:7071 --ca ca.pem && walrusctl login
+  walrusctl login --device")]
+pub struct Login {
+    /// Show a code to enter in a browser on any machine, instead of opening a browser here
+    #[arg(long)]
+    pub device: bool,
+    /// Port on 127.0.0.1 to which the browser returns, for a provider that needs a fixed one
+    /// [default: a free one]
+    #[arg(long, value_name = "PORT", conflicts_with = "device")]
+    pub port: Option<u16>,
+}
 
 /// `walrusctl user`.
 #[derive(Debug, Subcommand)]
@@ -58,6 +77,7 @@ Examples:
 Examples:
   walrusctl user role alice operator
   walrusctl user role CN=build,O=Example viewer      # logs in with a certificate
+  walrusctl user role Group:/eng/platform admin      # a user group of the identity provider
   walrusctl user role alice none")]
     #[command(add = Action::new(
         "change the role of a user",
@@ -65,7 +85,7 @@ Examples:
         WayBack::Command("user role"),
     ))]
     Role {
-        /// Name of the user
+        /// Name of the user, or Group:NAME for a user group
         #[arg(value_name = "USER")]
         name: String,
         /// Role
@@ -121,7 +141,7 @@ pub enum RoleOrNone {
 /// Who, what and where of a rule.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Who {
-    /// User; "*" is every user
+    /// User, or Group:NAME for a user group; "*" is every user
     #[arg(value_name = "USER")]
     pub user: String,
     /// Operations: several are separated by commas, like read,write
@@ -148,6 +168,7 @@ pub enum Acl {
 Examples:
   walrusctl acl allow alice read,write topic:orders
   walrusctl acl allow alice read topic:orders group:readers     # a consumer with a group
+  walrusctl acl allow Group:/eng/payments read 'topic:pay*'     # a user group
   walrusctl acl allow '*' describe 'topic:public-*'")]
     #[command(add = Action::new("allow an operation", Permission::Admin, WayBack::Undo))]
     Allow(Who),
@@ -196,10 +217,11 @@ Example:
     ///
     /// The exit status is 4 if it is denied.
     #[command(after_help = "\
-Example:
-  walrusctl acl test alice write topic:orders")]
+Examples:
+  walrusctl acl test alice write topic:orders
+  walrusctl acl test alice read topic:payments --member-of /eng/payments")]
     Test {
-        /// User
+        /// User, or Group:NAME for any member of a user group
         #[arg(value_name = "USER")]
         user: String,
         /// Operation, like read
@@ -208,6 +230,9 @@ Example:
         /// Resource, like topic:orders
         #[arg(value_name = "RESOURCE")]
         resource: String,
+        /// A user group in the user's token; may be repeated
+        #[arg(long, value_name = "USER_GROUP")]
+        member_of: Vec<String>,
         /// IP address of the client [default: 127.0.0.1]
         #[arg(long, value_name = "ADDRESS")]
         host: Option<IpAddr>,

@@ -12,12 +12,12 @@ use crate::{
 };
 
 /// The next steps after errors of a Walrus cluster. `observed.rs` has others for Kafka.
-pub(super) const ALLOW: &str =
-    "an administrator can allow it: walrusctl acl allow USER read,write topic:NAME";
-pub(super) const CHECK_LOGIN: &str = "check user and password-file of the context";
+pub(super) const ALLOW: &str = "walrusctl whoami shows your ACLs; an administrator can add one: walrusctl acl allow USER read,write topic:NAME";
+pub(super) const CHECK_LOGIN: &str =
+    "check user and password-file of the context; with single sign-on, run walrusctl login";
 pub(super) const CHECK_ADDRESS: &str = "check that walrusd runs there and advertises an address \
     that can be reached from here, or use another address: --bootstrap HOST:PORT; a cluster with \
-    logins needs a user or a certificate, not only a token";
+    logins does not accept a token of the admin API here";
 
 /// Returns a Kafka client for the given addresses, or for those that the admin API names.
 ///
@@ -86,7 +86,7 @@ pub(super) async fn check_one_cluster(
 
 /// TLS and login for the client port, as for the admin port.
 pub(super) fn security_of(client: &Client) -> Security {
-    walrus_runner::login::for_kafka(client.credentials())
+    client.credentials().for_kafka()
 }
 
 impl From<Error> for Failure {

@@ -29,6 +29,7 @@ mod join_token;
 mod kafka;
 mod keys;
 mod link;
+pub(crate) mod login;
 mod logs;
 mod node;
 pub(crate) mod observed;
@@ -61,6 +62,7 @@ mod trace;
 mod txn;
 mod undo;
 pub(crate) mod version;
+mod whoami;
 mod why;
 
 use walrus_admin_api::plan::Wanted;
@@ -70,7 +72,7 @@ use walrus_types::PartitionIndex;
 use self::operation::Asked;
 
 use crate::{
-    cli::{Cluster, Command, Event, Gc, Group, Node, Playbook, Raft, Segment},
+    cli::{Cluster, Command, Event, Gc, Group, Node, Playbook, Raft, Segment, Tls},
     failure::Failure,
     man,
     out::Console,
@@ -143,24 +145,32 @@ async fn dispatch(command: Command, client: &Client, console: &Console) -> Resul
         }
         Command::User { verb } => security::user(verb, client, console).await,
         Command::Acl { verb } => security::acl(verb, client, console).await,
-        Command::Tls { verb: crate::cli::Tls::Revoke { serial, undo, consent } } => {
-            security::revoke(serial, !undo, &consent, client, console).await
-        }
-        Command::Tls { verb: crate::cli::Tls::Revoked } => {
-            console.list(&client.get("/v1/revocations").await?, security::revocations)
-        }
+        Command::Tls { verb } => of_tls(verb, client, console).await,
+        Command::Whoami => whoami::run(client, console).await,
         Command::Token { verb } => security::token(verb, client, console).await,
         Command::Version { client: true } => version::of_client(console),
         Command::Version { client: false } => version::of_all(client, console).await,
         Command::Man { dir } => man::write(dir.as_deref(), console),
         // `crate::run` has run these.
         Command::Context { .. }
+        | Command::Login(_)
+        | Command::Logout
         | Command::History { .. }
-        | Command::Tls { .. }
         | Command::Playbook { .. }
         | Command::Shell(_)
         | Command::Completions { .. }
         | Command::Complete(_) => Ok(()),
+    }
+}
+
+async fn of_tls(verb: Tls, client: &Client, console: &Console) -> Result<(), Failure> {
+    match verb {
+        Tls::Revoke { serial, undo, consent } => {
+            security::revoke(serial, !undo, &consent, client, console).await
+        }
+        Tls::Revoked => console.list(&client.get("/v1/revocations").await?, security::revocations),
+        // `crate::run` has run the others, which need no cluster.
+        _ => Ok(()),
     }
 }
 

@@ -66,6 +66,10 @@ pub(super) async fn user(
                 RoleOrNone::Admin => "admin",
                 RoleOrNone::None => "none",
             };
+            // As a user's name, `group:sales` would give the role to nobody.
+            if name.to_lowercase().starts_with("group:") && !acl::is_user_group(&name) {
+                console.note(format_args!("warning: {name} is a user; a user group is Group:NAME"));
+            }
             let preview = Preview::new(Danger::Moderate, format!("give {name} the role {role}"));
             let path = format!("/v1/users/{}", escape(&name));
             let request = UserRequest { password: None, role: Some(role.to_owned()) };
@@ -285,29 +289,41 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
             }
             Ok(())
         }
-        cli::Acl::Test { user, operation, resource: given, host } => {
+        cli::Acl::Test { user, operation, resource: given, member_of, host } => {
             let (resource, name, _pattern) = acl::resource(&given).map_err(Failure::usage)?;
             let next = format!("walrusctl acl allow {user} {operation} {given}");
             let principal = principal(&user).map_err(Failure::usage)?;
             let host = host.map(|host| host.to_string());
-            let question = RuleQuestion { principal, operation, resource, name, host };
-            let told: RuleDecision = client.send("/v1/rules/test", &question).await?;
-            console.show(&told, |told| {
-                let word = if told.allowed { "allowed" } else { "denied" };
-                format!("{word}: {}\n", told.because)
-            })?;
-            if told.allowed {
-                return Ok(());
-            }
-            let denied = Failure::new(Exit::Forbidden, "denied", &told.because);
-            let denied = match told.rule {
-                // A rule that denies is stronger than any that allows.
-                Some(_) => denied.next("walrusctl acl delete --deny …, if this rule is wrong"),
-                None => denied.next(next),
-            };
-            Err(if console.is_json() { denied } else { denied.already_shown() })
+            let bare = |name: &String| name.strip_prefix("Group:").unwrap_or(name).to_owned();
+            let member_of = member_of.iter().map(bare).collect();
+            let question = RuleQuestion { principal, operation, resource, name, member_of, host };
+            test(client, console, &question, next).await
         }
     }
+}
+
+/// `next` is the command that would allow it.
+async fn test(
+    client: &Client,
+    console: &Console,
+    question: &RuleQuestion,
+    next: String,
+) -> Result<(), Failure> {
+    let decision: RuleDecision = client.send("/v1/rules/test", question).await?;
+    console.show(&decision, |decision| {
+        let word = if decision.allowed { "allowed" } else { "denied" };
+        format!("{word}: {}\n", decision.because)
+    })?;
+    if decision.allowed {
+        return Ok(());
+    }
+    let denied = Failure::new(Exit::Forbidden, "denied", &decision.because);
+    let denied = match decision.rule {
+        // A rule that denies is stronger than any that allows.
+        Some(_) => denied.next("walrusctl acl delete --deny …, if this rule is wrong"),
+        None => denied.next(next),
+    };
+    Err(if console.is_json() { denied } else { denied.already_shown() })
 }
 
 async fn all_rules(client: &Client) -> Result<RuleList, Failure> {
@@ -331,8 +347,8 @@ fn warn_of_doubts(console: &Console, rules: &[Rule]) {
 
 /// A mistyped name would look like success.
 async fn note_unknown(client: &Client, console: &Console, user: &str) {
-    // Names of certificates are in no list.
-    if user.contains(['=', '*']) {
+    // Names of certificates and user groups are in no list.
+    if user.contains(['=', '*']) || acl::is_user_group(user) {
         return;
     }
     let name = user.strip_prefix("User:").unwrap_or(user);
@@ -387,7 +403,7 @@ fn counted(rules: u64) -> String {
     if rules == 1 { "1 rule".to_owned() } else { format!("{rules} rules") }
 }
 
-fn listed(rules: &[Rule]) -> Table {
+pub(super) fn listed(rules: &[Rule]) -> Table {
     let head = [
         ("PERMISSION", Flush::Left),
         ("PRINCIPAL", Flush::Left),

@@ -26,7 +26,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ("Investigate", &["client", "timeline", "follow", "trace", "event", "txn", "bundle"]),
     ("Configure", &["config", "quota", "export", "diff", "apply"]),
     ("Operate", &["node", "disk", "impact", "op", "link", "bucket", "raft"]),
-    ("Secure", &["user", "acl", "token", "tls"]),
+    ("Secure", &["login", "logout", "whoami", "user", "acl", "token", "tls"]),
     ("Storage", &["segment", "rollover", "gc", "quarantine"]),
     ("Tools", &["context", "shell", "completions", "man", "version", "playbook", "history"]),
 ];

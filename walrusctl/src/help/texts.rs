@@ -48,6 +48,8 @@ Environment:
   WALRUS_TLS_DIR    as --tls-dir
   WALRUS_TOKEN      a token of walrusctl token create, to log in with
   XDG_CONFIG_HOME   directory of walrus/config.toml, which has the contexts [default: ~/.config]
+  XDG_STATE_HOME    directory of walrus/logins, for walrusctl login [default: ~/.local/state]
+  BROWSER           the program that walrusctl login opens [default: xdg-open, or open]
   VISUAL, EDITOR    the editor of walrusctl topic edit [default: vi]";
 
 pub(super) const EXIT_STATUSES: &str = "\

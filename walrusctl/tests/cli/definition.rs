@@ -167,12 +167,12 @@ fn a_literal_star_is_pointed_out_listed_apart_from_a_prefix_and_can_be_removed()
 }
 
 #[test]
-fn a_denial_for_a_user_group_is_rejected_and_a_stored_one_is_reported_until_removed() -> Result<()>
-{
+fn a_denial_that_would_deny_nobody_is_rejected_or_reported_until_removed() -> Result<()> {
     let world = World::new()?;
     let node = &world.node;
-    let why = "no principals of type Group";
-    expect(node, "acl deny Group:sales read topic:pay", 2, why)?;
+    expect(node, "acl deny Role:sales read topic:pay", 2, "no principals of type Role")?;
+    let why = "is not spelled Group";
+    expect(node, "acl deny group:sales read topic:pay", 2, why)?;
     let file = "acls: [{permission: deny, principal: 'group:sales', operation: read, \
                 resource: topic, name: pay}]";
     let applied = say(node, "apply -f - --yes", file)?;
@@ -185,6 +185,13 @@ fn a_denial_for_a_user_group_is_rejected_and_a_stored_one_is_reported_until_remo
     expect(node, "cluster health", 0, doubt)?;
     expect(node, "acl remove --deny User:Group:sales read topic:pay", 0, "1 rule removed")?;
     ensure!(!done(node, "cluster health")?.contains(doubt));
+
+    let unused = "oauth.groups-claim";
+    expect(node, "acl deny Group:sales read topic:pay --dry-run", 0, unused)?;
+    done(node, "acl deny Group:sales read topic:pay")?;
+    expect(node, "cluster health", 0, unused)?;
+    done(node, "undo --yes")?;
+    ensure!(!done(node, "cluster health")?.contains(unused));
     Ok(())
 }
 
