@@ -53,6 +53,8 @@ pub enum Screen {
     Timeline,
     /// Client instances, with the settings that their requests reveal
     Instances,
+    /// Your user, user groups, role and ACLs
+    Whoami,
 }
 
 /// The screens of each tab, with what users work on first. The tab opens its first screen.
@@ -65,7 +67,7 @@ pub const TABS: [Tab; 8] = {
         Tab { title: "Schemas", screens: &[Schemas] },
         Tab {
             title: "Clients",
-            screens: &[Clients, Rejections, Instances, Security, Acls, Quotas],
+            screens: &[Clients, Rejections, Instances, Security, Acls, Quotas, Whoami],
         },
         Tab { title: "Nodes", screens: &[Nodes, Storage, Settings] },
         Tab { title: "Cluster", screens: &[Events, Timeline, Operations, Links, Playbooks] },
@@ -107,6 +109,7 @@ impl Screen {
             Self::Settings => "Settings",
             Self::Timeline => "Timeline",
             Self::Instances => "Instances",
+            Self::Whoami => "Whoami",
         }
     }
 

@@ -102,6 +102,7 @@ impl Listing {
             | Screen::Storage
             | Screen::Links
             | Screen::Timeline
+            | Screen::Whoami
             | Screen::Instances => None,
         }
     }

@@ -97,6 +97,7 @@ impl App {
                 Some(Detail::Definition)
             }
             Place::Screen(Screen::Settings) => Some(Detail::Settings),
+            Place::Screen(Screen::Whoami) => Some(Detail::Whoami),
             Place::Screen(Screen::Rejections) => Some(Detail::Rejections),
             Place::Screen(Screen::Overview | Screen::Topics) => Some(Detail::Topics),
             Place::Screen(Screen::Groups) => Some(Detail::Groups),

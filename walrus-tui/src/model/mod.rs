@@ -34,6 +34,7 @@ use walrus_admin_api::{
     group::{GroupList, GroupStatus},
     impact::NodeImpact,
     instance::InstanceList,
+    login::Whoami,
     observed::Observed,
     partition::Chain,
     playbook::{PlaybookList, PlaybookRun},
@@ -177,6 +178,7 @@ pub struct Model {
     /// What operators have configured.
     pub definition: Option<Fetched<(), Definition>>,
     pub settings: Option<Fetched<(), SettingList>>,
+    pub whoami: Option<Fetched<(), Whoami>>,
     pub rejections: Option<Fetched<(), RejectionList>>,
     /// What would happen without each node that the screen asks about.
     pub impacts: BTreeMap<NodeId, Fetched<NodeId, NodeImpact>>,
@@ -224,6 +226,7 @@ impl Default for Model {
             why: None,
             definition: None,
             settings: None,
+            whoami: None,
             rejections: None,
             impacts: BTreeMap::new(),
             timeline: None,
@@ -258,6 +261,7 @@ impl Model {
             Update::Topics(topics) => Fetched::take(&mut self.topics, (), topics, now),
             Update::Definition(all) => Fetched::take(&mut self.definition, (), all, now),
             Update::Settings(settings) => Fetched::take(&mut self.settings, (), settings, now),
+            Update::Whoami(whoami) => Fetched::take(&mut self.whoami, (), whoami, now),
             Update::Rejections(ledger) => Fetched::take(&mut self.rejections, (), ledger, now),
             Update::Journeys(list) => Fetched::take(&mut self.journeys, (), list, now),
             Update::Collected(_) | Update::Kept(_) | Update::Ended(_) => {}
@@ -303,6 +307,7 @@ impl Model {
             Detail::Why(object) => self.why.as_ref()?.response(object),
             Detail::Definition => self.definition.as_ref()?.response(&()),
             Detail::Settings => self.settings.as_ref()?.response(&()),
+            Detail::Whoami => self.whoami.as_ref()?.response(&()),
             Detail::Rejections => self.rejections.as_ref()?.response(&()),
             Detail::Impact(node) => self.impacts.get(node)?.response(node),
             Detail::Timeline(of) => self.timeline.as_ref()?.response(of),
@@ -365,6 +370,7 @@ impl Model {
         self.why = None;
         self.definition = None;
         self.settings = None;
+        self.whoami = None;
         self.rejections = None;
         self.impacts.clear();
         self.timeline = None;

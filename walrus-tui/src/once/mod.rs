@@ -125,6 +125,9 @@ pub fn json(app: &App) -> serde_json::Value {
         Place::Screen(Screen::Settings) => {
             serde_json::to_value(model.settings.as_ref().and_then(Fetched::known))
         }
+        Place::Screen(Screen::Whoami) => {
+            serde_json::to_value(model.whoami.as_ref().and_then(Fetched::known))
+        }
         Place::Screen(Screen::Rejections) => {
             serde_json::to_value(model.rejections.as_ref().and_then(Fetched::known))
         }

@@ -1,4 +1,4 @@
-//! The screens of ACLs and of quotas.
+//! The screens of ACLs, of quotas, and of the own login.
 
 use walrus_admin_api::{definition::Quota, security::Rule};
 
@@ -6,8 +6,9 @@ use super::panels;
 use crate::{
     app::{App, lists::Listing},
     format::text,
+    model::Fetched,
     source::Detail,
-    view::{Cell, Column, Page, Tone, rest, words},
+    view::{Cell, Column, Line, Page, Panel, Table, Tone, rest, words},
 };
 
 const ACLS: &[Column] = &[
@@ -38,6 +39,25 @@ fn acl(rule: &Rule) -> Vec<Cell> {
         rule.shown_resource().into(),
         Cell::dim(&rule.host),
     ]
+}
+
+pub(super) fn whoami(app: &App) -> Page<'_> {
+    const TITLE: &str = "Your login";
+    let Some(whoami) = app.model.whoami.as_ref().and_then(Fetched::known) else {
+        if app.past.is_some() {
+            return panels::notice(TITLE, "A login is not recorded, so only the present has one.");
+        }
+        return vec![panels::waiting(app, &Detail::Whoami, TITLE).into()];
+    };
+    let facts = whoami.facts().into_iter().map(|(label, fact)| Line::fact(label, fact));
+    let notes = whoami.notes.iter().map(|note| Line::fact("note", note.as_str()));
+    let login = Panel::new(TITLE, facts.chain(notes).collect::<Vec<_>>());
+    let mut page = vec![panels::loaded(app, &Detail::Whoami, login).into()];
+    if !whoami.acls.is_empty() {
+        let table = Table::new(ACLS, whoami.acls.len(), |row| acl(&whoami.acls[row]));
+        page.push(Panel::new("The ACLs that apply to you", table).into());
+    }
+    page
 }
 
 pub(super) fn quotas(app: &App) -> Page<'_> {

@@ -129,6 +129,7 @@ fn of_cluster<'a>(app: &'a App, snapshot: &'a Snapshot, screen: Screen) -> Page<
         Screen::Security => security::page(app, snapshot),
         Screen::Acls => access::acls(app),
         Screen::Quotas => access::quotas(app),
+        Screen::Whoami => access::whoami(app),
         Screen::Schemas => schemas::page(app),
         Screen::Settings => settings::page(app),
         Screen::Links => links::page(app, snapshot),

@@ -185,6 +185,7 @@ fn plain(told: &Update) -> Kept<'_> {
             Kept::Lost { why: Cow::Borrowed(why), next_at_ms: next_at.0 }
         }
         Update::Earlier(_)
+        | Update::Whoami(_)
         | Update::Charts(..)
         | Update::Moment(..)
         | Update::Collected(_)

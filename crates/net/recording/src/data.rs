@@ -12,6 +12,7 @@ use walrus_admin_api::{
     group::{GroupList, GroupStatus},
     impact::NodeImpact,
     instance::InstanceList,
+    login::Whoami,
     partition::Chain,
     playbook::PlaybookList,
     rejection::RejectionList,
@@ -151,6 +152,8 @@ pub enum Update {
     Definition(Result<Arc<Definition>, String>),
     /// The settings of all nodes.
     Settings(Result<Arc<SettingList>, String>),
+    /// The login of the console, and what it may do. This is not recorded.
+    Whoami(Result<Arc<Whoami>, String>),
     /// The errors that clients have got.
     Rejections(Result<Arc<RejectionList>, String>),
     /// What would happen without the requested node.
@@ -200,6 +203,7 @@ impl Update {
             Detail::Why(object) => Self::Why(object, Err(why)),
             Detail::Definition => Self::Definition(Err(why)),
             Detail::Settings => Self::Settings(Err(why)),
+            Detail::Whoami => Self::Whoami(Err(why)),
             Detail::Rejections => Self::Rejections(Err(why)),
             Detail::Impact(node) => Self::Impact(node, Err(why)),
             Detail::Timeline(of) => Self::Timeline(of, Err(why)),
@@ -218,6 +222,7 @@ impl Update {
         !matches!(
             self,
             Self::Earlier(_)
+                | Self::Whoami(_)
                 | Self::Charts(..)
                 | Self::Moment(..)
                 | Self::Collected(_)
@@ -241,6 +246,7 @@ impl Update {
             Self::Why(object, _) => Detail::Why(object.clone()),
             Self::Definition(_) => Detail::Definition,
             Self::Settings(_) => Detail::Settings,
+            Self::Whoami(_) => Detail::Whoami,
             Self::Rejections(_) => Detail::Rejections,
             Self::Impact(node, _) => Detail::Impact(*node),
             Self::Timeline(of, _) => Detail::Timeline(of.clone()),
@@ -282,6 +288,7 @@ pub enum Detail {
     Why(Object),
     Definition,
     Settings,
+    Whoami,
     Rejections,
     Impact(NodeId),
     /// The timeline of an object, or of the cluster.
@@ -306,6 +313,32 @@ impl Detail {
         matches!(self, Self::Topics | Self::Groups | Self::Clients)
     }
 
+    /// Whether the nodes give it to every login with a role, and the same to all. Only then may the
+    /// visitors of a web console share it.
+    #[must_use]
+    pub const fn is_for_all_viewers(&self) -> bool {
+        match self {
+            Self::Settings | Self::Whoami | Self::Followed(_) | Self::Trace(_) => false,
+            Self::Chain(_)
+            | Self::Clients
+            | Self::Groups
+            | Self::Playbooks
+            | Self::Users
+            | Self::Group(_)
+            | Self::Topics
+            | Self::Topic(_)
+            | Self::Why(_)
+            | Self::Definition
+            | Self::Rejections
+            | Self::Impact(_)
+            | Self::Timeline(_)
+            | Self::Instances(_)
+            | Self::Journeys
+            | Self::Charts(_)
+            | Self::Moment(_) => true,
+        }
+    }
+
     /// How often it is requested. What changes slowly, or costs the nodes much, is requested less
     /// often than once a second.
     #[must_use]
@@ -314,7 +347,7 @@ impl Detail {
             Self::Topics | Self::Rejections | Self::Impact(_) => 2_000,
             Self::Timeline(_) | Self::Followed(_) => 2_000,
             Self::Definition | Self::Settings | Self::Instances(_) | Self::Journeys => 5_000,
-            Self::Charts(_) | Self::Moment(_) => 10_000,
+            Self::Charts(_) | Self::Moment(_) | Self::Whoami => 10_000,
             _ => 1_000,
         }
     }

@@ -125,6 +125,7 @@ pub(super) async fn ask(client: &Client, at: &Endpoint, detail: Detail) -> Updat
         }
         Detail::Definition => Update::Definition(get(client, at, "/v1/definition").await),
         Detail::Settings => Update::Settings(get(client, at, "/v1/settings").await),
+        Detail::Whoami => Update::Whoami(get(client, at, "/v1/whoami").await),
         Detail::Rejections => Update::Rejections(get(client, at, "/v1/rejections").await),
         Detail::Impact(node) => {
             Update::Impact(node, get(client, at, &format!("/v1/impact?nodes={node}")).await)

@@ -2,6 +2,7 @@
 
 use walrus_admin_api::{
     connection::{Activity, Client, ClientList, Protocol},
+    login::{LoginKind, Whoami},
     rejection::{Caller, Class, Rejection, RejectionList, ResourceKind, Streak},
     security::{User, UserList},
 };
@@ -122,4 +123,19 @@ pub(super) fn users() -> UserList {
         ("orders", &both[..1], ""),
     ];
     UserList { tls: true, items: all.map(user).to_vec() }
+}
+
+/// The demo asks for no login.
+pub(super) fn whoami() -> Whoami {
+    Whoami {
+        user: None,
+        login: LoginKind::None,
+        token: None,
+        role: Some("admin".to_owned()),
+        role_because: "the demo needs no login".to_owned(),
+        unrestricted_because: Some("the demo enforces none".to_owned()),
+        acls: Vec::new(),
+        acls_left_out: 0,
+        notes: Vec::new(),
+    }
 }

@@ -471,6 +471,7 @@ impl Simulated {
             ),
             Detail::Definition => Update::Definition(Ok(Arc::new(self.definition()))),
             Detail::Settings => Update::Settings(Ok(Arc::new(self.settings()))),
+            Detail::Whoami => Update::Whoami(Ok(Arc::new(clients::whoami()))),
             Detail::Rejections => Update::Rejections(Ok(Arc::new(self.rejections()))),
             Detail::Impact(node) => Update::Impact(*node, Ok(Arc::new(self.impact(*node)))),
             Detail::Timeline(of) => {
