@@ -1,15 +1,20 @@
 //! The command line.
 
-use std::{net::SocketAddr, path::PathBuf, time::Duration};
+use std::{
+    net::{IpAddr, SocketAddr},
+    path::PathBuf,
+    time::Duration,
+};
 
 use clap::{Parser, Subcommand, ValueEnum};
+use ipnet::IpNet;
 use walrus_admin_api::{
     Endpoint,
     finding::{Object, ObjectKind},
 };
 use walrus_types::units;
 
-use crate::{app::past::Speed, input::keymap::Key, screen::Screen};
+use crate::{app::past::Speed, input::keymap::Key, public_url::PublicUrl, screen::Screen};
 
 /// Watch and operate a Walrus cluster, or a Kafka cluster, in a terminal or in a browser
 #[derive(Debug, Clone, Parser)]
@@ -34,6 +39,8 @@ use crate::{app::past::Speed, input::keymap::Key, screen::Screen};
         WALRUS_TOKEN      a token of walrusctl token create, to log in with\n  \
         XDG_CONFIG_HOME   directory of walrus/config.toml, which has the contexts [default: \
         ~/.config]\n  \
+        XDG_STATE_HOME    directory of walrus/logins, for walrusctl login [default: \
+        ~/.local/state]\n  \
         VISUAL, EDITOR    the editor of the key e [default: vi]\n  \
         NO_COLOR          no colours"
 )]
@@ -154,6 +161,21 @@ pub struct Web {
     /// in the certificate always work
     #[arg(long, global = true, value_name = "NAME", requires = "web", value_parser = host_name)]
     pub web_host: Vec<String>,
+    /// The address under which a reverse proxy serves the console, like
+    /// `https://tools.example.org/walrus`. With it each visitor logs in, and the proxy may end TLS
+    #[arg(long, global = true, value_name = "URL", requires = "web")]
+    pub web_url: Option<PublicUrl>,
+    /// Address or network of a proxy whose X-Forwarded-For names the visitor, like 10.0.0.0/8; may
+    /// be repeated
+    #[arg(long, global = true, value_name = "NETWORK", value_delimiter = ',', requires = "web", value_parser = network)]
+    pub web_trusted_proxy: Vec<IpNet>,
+    /// The console's own client at the identity provider [default: the nodes' oauth.client-id]
+    #[arg(long, global = true, value_name = "ID", requires = "web")]
+    pub web_client_id: Option<String>,
+    /// File with the secret of that client, if it has one [env: WALRUS_WEB_CLIENT_SECRET has the
+    /// secret itself]
+    #[arg(long, global = true, value_name = "FILE", requires = "web_client_id")]
+    pub web_client_secret_file: Option<PathBuf>,
     /// Accept the token in the URL instead of a login, on any address. Anyone with the token gets
     /// the permissions of this program. Meant for a container whose port is
     /// published on loopback
@@ -228,6 +250,13 @@ fn listen_address(given: &str) -> Result<SocketAddr, String> {
             "use an IP address with a port, like 127.0.0.1:7070; a command such as replay comes before --web".to_owned()
         }),
     }
+}
+
+fn network(given: &str) -> Result<IpNet, &'static str> {
+    let address = given.parse::<IpAddr>().map(IpNet::from);
+    address
+        .or_else(|_| given.parse())
+        .map_err(|_neither| "use an IP address, or a network like 10.0.0.0/8")
 }
 
 fn object(given: &str) -> Result<Object, &'static str> {

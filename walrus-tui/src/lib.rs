@@ -13,6 +13,7 @@ pub mod input;
 pub mod model;
 pub mod once;
 pub mod place;
+pub mod public_url;
 pub mod runtime;
 pub mod screen;
 pub mod screens;

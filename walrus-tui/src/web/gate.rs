@@ -3,16 +3,20 @@
 use std::net::{IpAddr, SocketAddr};
 
 use hyper::{Method, http::uri::Authority};
+use ipnet::IpNet;
 use walrus_tls::Certificate;
 
 use super::http::Request;
+use crate::public_url::PublicUrl;
 
 /// The names under which the console is served.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Gate {
-    hosts: Vec<String>,
+    pub(super) hosts: Vec<String>,
     /// Its names are accepted too.
-    certificate: Option<Certificate>,
+    pub(super) certificate: Option<Certificate>,
+    pub(super) public_url: Option<PublicUrl>,
+    pub(super) trusted_proxies: Vec<IpNet>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -24,17 +28,63 @@ pub(super) enum Rejected {
 }
 
 impl Gate {
-    pub(super) const fn new(hosts: Vec<String>, certificate: Option<Certificate>) -> Self {
-        Self { hosts, certificate }
+    /// Whether browsers use TLS, with the console or with a proxy before it.
+    pub(super) fn is_https(&self) -> bool {
+        self.public_url.as_ref().map_or(self.certificate.is_some(), PublicUrl::is_https)
     }
 
-    pub(super) const fn has_tls(&self) -> bool {
-        self.certificate.is_some()
+    /// The path under which a proxy serves the console; empty for `/`.
+    pub(super) fn base(&self) -> &str {
+        self.public_url.as_ref().map_or("", |url| &url.path)
+    }
+
+    /// A path without the base. Some proxies remove that themselves, and others pass it on.
+    pub(super) fn without_base<'a>(&self, path: &'a str) -> &'a str {
+        match path.strip_prefix(self.base()) {
+            Some("") => "/",
+            Some(rest) if rest.starts_with('/') => rest,
+            Some(_) | None => path,
+        }
+    }
+
+    /// The address of the visitor. Each proxy appends the address that it has seen, and everything
+    /// before the first untrusted one may be made up.
+    pub(super) fn visitor_address(&self, request: &Request) -> IpAddr {
+        let lines = request.headers.get_all("x-forwarded-for").iter().rev();
+        let forwarded = lines.flat_map(|line| line.to_str().unwrap_or_default().rsplit(','));
+        let mut address = request.from.to_canonical();
+        for earlier in forwarded.map(str::trim) {
+            let is_trusted = self.trusted_proxies.iter().any(|proxy| proxy.contains(&address));
+            let with_port = |_| earlier.parse::<SocketAddr>().map(|at| at.ip());
+            match earlier.parse::<IpAddr>().or_else(with_port) {
+                Ok(earlier) if is_trusted => address = earlier.to_canonical(),
+                _ => break,
+            }
+        }
+        address
+    }
+
+    /// The beginning of the console's URLs, for the sender of a request that has passed the gate.
+    pub(super) fn url_of(&self, request: &Request) -> String {
+        self.public().unwrap_or_else(|| {
+            format!("{}://{}", self.scheme(), request.header("host").unwrap_or_default())
+        })
+    }
+
+    fn public(&self) -> Option<String> {
+        self.public_url.as_ref().map(|url| format!("{}{}", url.origin, url.path))
+    }
+
+    fn scheme(&self) -> &'static str {
+        if self.is_https() { "https" } else { "http" }
     }
 
     /// The beginning of the URLs of a console that listens at `bound`.
-    pub(super) fn origin(&self, bound: SocketAddr) -> String {
-        let scheme = if self.has_tls() { "https" } else { "http" };
+    pub(super) fn url_at(&self, bound: SocketAddr) -> String {
+        if let Some(url) = self.public() {
+            return url;
+        }
+        let scheme = self.scheme();
         let mut names = self.certificate.iter().flat_map(|certificate| &certificate.names);
         let certified = names.find(|name| !name.contains(['*', ':']));
         let port = bound.port();
@@ -51,9 +101,13 @@ impl Gate {
         if !self.serves(host) {
             return Err(Rejected::Host);
         }
-        if let Some(origin) = request.header("origin") {
+        // A proxy may replace `Host` with the address at which it reaches the console.
+        let is_public = |origin| self.public_url.as_ref().is_some_and(|url| url.origin == origin);
+        if let Some(origin) = request.header("origin")
+            && !is_public(origin)
+        {
             // A proxy before the console may add TLS, but it must not take it away.
-            let plain = origin.strip_prefix("http://").filter(|_| !self.has_tls());
+            let plain = origin.strip_prefix("http://").filter(|_| !self.is_https());
             let authority = origin.strip_prefix("https://").or(plain);
             if !authority.is_some_and(|authority| authority.eq_ignore_ascii_case(host)) {
                 return Err(Rejected::Origin);
@@ -75,6 +129,7 @@ impl Gate {
         name.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
             || name.eq_ignore_ascii_case("localhost")
             || self.hosts.iter().any(|own| own.eq_ignore_ascii_case(name))
+            || self.public_url.as_ref().is_some_and(|url| url.host.eq_ignore_ascii_case(name))
             || self.certificate.as_ref().is_some_and(|certificate| certificate.is_for(name))
     }
 }
@@ -84,21 +139,59 @@ mod tests {
     use super::*;
     use crate::web::http::Fields;
 
-    fn checked(
-        method: Method,
-        headers: &[(&'static str, &str)],
-        is_view: bool,
-    ) -> Result<(), Rejected> {
+    fn request(method: Method, headers: &[(&'static str, &str)]) -> Request {
         let header = |(name, value): &(&str, &str)| (name.parse().unwrap(), value.parse().unwrap());
-        let request = Request {
+        Request {
             method,
             prefix: String::new(),
             path: "/".to_owned(),
             fields: Fields::default(),
             headers: headers.iter().map(header).collect(),
             from: [127, 0, 0, 1].into(),
-        };
-        Gate::new(vec!["console.example.org".to_owned()], None).check(&request, is_view)
+        }
+    }
+
+    fn checked(
+        method: Method,
+        headers: &[(&'static str, &str)],
+        is_view: bool,
+    ) -> Result<(), Rejected> {
+        let gate = Gate { hosts: vec!["console.example.org".to_owned()], ..Gate::default() };
+        gate.check(&request(method, headers), is_view)
+    }
+
+    #[test]
+    fn a_forwarded_address_counts_only_from_a_trusted_proxy() {
+        for (trusted, forwarded, expected) in [
+            ("10.0.0.0/8", "1.1.1.1", "127.0.0.1"),
+            ("127.0.0.1/32", "1.1.1.1", "1.1.1.1"),
+            ("127.0.0.1/32", "9.9.9.9, 1.1.1.1:4711", "1.1.1.1"),
+            ("127.0.0.0/8", "9.9.9.9, 1.1.1.1, 127.0.0.2", "1.1.1.1"),
+            ("127.0.0.0/8", "9.9.9.9, unknown", "127.0.0.1"),
+        ] {
+            let gate = Gate { trusted_proxies: vec![trusted.parse().unwrap()], ..Gate::default() };
+            let request = request(Method::GET, &[("x-forwarded-for", forwarded)]);
+            assert_eq!(gate.visitor_address(&request).to_string(), expected, "{forwarded}");
+        }
+    }
+
+    #[test]
+    fn behind_a_proxy_the_public_origin_counts_and_its_path_may_be_missing() {
+        let gate = Gate { public_url: "https://a.org/console".parse().ok(), ..Gate::default() };
+        for (origin, is_served) in
+            [("https://a.org", true), ("http://a.org", false), ("https://b.org", false)]
+        {
+            let request = request(Method::POST, &[("host", "10.0.0.1:7070"), ("origin", origin)]);
+            assert_eq!(gate.check(&request, false).is_ok(), is_served, "{origin}");
+        }
+        for (path, expected) in [
+            ("/console", "/"),
+            ("/console/topics", "/topics"),
+            ("/topics", "/topics"),
+            ("/console.css", "/console.css"),
+        ] {
+            assert_eq!(gate.without_base(path), expected);
+        }
     }
 
     #[test]

@@ -9,7 +9,7 @@ use maud::Markup;
 #[derive(Debug)]
 pub(super) struct Request {
     pub(super) method: Method,
-    /// The beginning of the path that names a context, once it is split from `path`.
+    /// The path of a proxy, and that of a context, once they are split from `path`.
     pub(super) prefix: String,
     pub(super) path: String,
     /// Those of the query, or for a POST those of its form.

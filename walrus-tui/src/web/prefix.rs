@@ -1,7 +1,8 @@
 //! The beginning of a path that names a context: `/contexts/staging/topics`. No I/O.
 //!
 //! Pages are written as if the console had one cluster, and [`apply`] then puts the prefix before
-//! every path in a response. So no page or form can forget its cluster.
+//! every path in a response. So no page or form can forget its cluster. [`apply_base`] does the same
+//! with the path of a reverse proxy.
 
 use walrus_admin_api::{escape, unescape};
 
@@ -30,36 +31,45 @@ pub(super) fn split(path: &str) -> (Option<String>, &str) {
 }
 
 /// Makes the links, the forms and the redirect of a response stay with a context.
-pub(super) fn apply(context: &str, mut response: Response) -> Response {
-    let prefix = of(context);
+pub(super) fn apply(context: &str, response: Response) -> Response {
+    let needs_prefix = |url: &str| url.starts_with('/') && !url.starts_with(ROOT);
+    with_prefix(response, &of(context), &ATTRIBUTES, needs_prefix)
+}
+
+/// Makes every path of a response, also those of scripts and pictures, begin with `base`.
+pub(super) fn apply_base(base: &str, response: Response) -> Response {
+    if base.is_empty() {
+        return response;
+    }
+    let [links, forms] = ATTRIBUTES;
+    with_prefix(response, base, &[links, forms, "src=\""], |url| url.starts_with('/'))
+}
+
+fn with_prefix(
+    mut response: Response,
+    prefix: &str,
+    attributes: &[&str],
+    needs_prefix: impl Fn(&str) -> bool,
+) -> Response {
     let mut is_html = false;
     for (name, value) in &mut response.headers {
         is_html |= *name == "content-type" && value.starts_with("text/html");
         if *name == "location" && needs_prefix(value) {
-            value.insert_str(0, &prefix);
+            value.insert_str(0, prefix);
         }
     }
-    if is_html && let Body::Text(page) = &mut response.body {
-        for attribute in ATTRIBUTES {
-            *page = with_prefix(page, attribute, &prefix);
+    let (true, Body::Text(page)) = (is_html, &mut response.body) else { return response };
+    for attribute in attributes {
+        let mut changed = String::with_capacity(page.len());
+        for (number, part) in page.split_inclusive(attribute).enumerate() {
+            if number > 0 && needs_prefix(part) {
+                changed.push_str(prefix);
+            }
+            changed.push_str(part);
         }
+        *page = changed;
     }
     response
-}
-
-fn needs_prefix(url: &str) -> bool {
-    url.starts_with('/') && !url.starts_with(ROOT)
-}
-
-fn with_prefix(page: &str, attribute: &str, prefix: &str) -> String {
-    let mut changed = String::with_capacity(page.len());
-    for (number, part) in page.split_inclusive(attribute).enumerate() {
-        if number > 0 && needs_prefix(part) {
-            changed.push_str(prefix);
-        }
-        changed.push_str(part);
-    }
-    changed
 }
 
 #[cfg(test)]

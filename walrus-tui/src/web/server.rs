@@ -172,7 +172,10 @@ fn encode(response: Response) -> Sent {
         sent.headers_mut().insert(name, HeaderValue::from_static(value));
     }
     for (name, value) in response.headers {
-        if let Ok(value) = HeaderValue::try_from(value) {
+        let Ok(value) = HeaderValue::try_from(value) else { continue };
+        if name == "set-cookie" {
+            sent.headers_mut().append(name, value);
+        } else {
             sent.headers_mut().insert(name, value);
         }
     }
