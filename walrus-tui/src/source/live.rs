@@ -11,21 +11,24 @@ mod definition;
 mod details;
 mod newest;
 mod observed;
+mod own_details;
 mod records;
 mod search;
 mod story;
 
 use std::{
+    io,
     sync::{Arc, mpsc::SyncSender},
     time::{Duration, Instant},
 };
 
+use serde::de::DeserializeOwned;
 use tokio::{
     sync::watch,
     time::{sleep, timeout},
 };
 use walrus_admin_api::{
-    Code, Endpoint,
+    Code, Endpoint, Kind,
     cluster::{ProcessState, SelfStatus},
     event::{Event, EventList, Repeats},
     node::Addresses,
@@ -38,6 +41,7 @@ use walrus_admin_client::{
 };
 use walrus_types::{TimestampMs, UptimeMs, chance::Chance};
 
+pub use self::own_details::OwnDetails;
 use self::{access::LiveAccess, details::Loader};
 use super::{ClusterAccess, DataRequest, Detail, Source, Update, history};
 use crate::model::{find, trends};
@@ -376,7 +380,8 @@ impl Cluster {
     /// # Errors
     /// A file of the login cannot be used.
     pub fn of(chosen: &Chosen) -> Result<Self, LoginError> {
-        let credentials = Credentials::load(&chosen.context.login)?;
+        let credentials =
+            Credentials::for_cluster(&chosen.context.endpoints, &chosen.context.login)?;
         let mut observing = None;
         if let Some(kafka) = &chosen.context.kafka {
             let client = Client::observing(kafka, KAFKA_ANSWER_MAX).map_err(LoginError::Kafka)?;
@@ -392,15 +397,18 @@ impl Cluster {
         observer.map(|observer| observer.kafka().warnings().to_vec()).unwrap_or_default()
     }
 
-    /// Asks any node whether the login may look at the cluster. This blocks.
+    /// Sends one GET request to any node. This blocks.
     ///
     /// # Errors
     /// The request cannot be started.
-    pub fn check_login(&self) -> std::io::Result<Result<(), ClientError>> {
+    pub fn get<T: Kind + DeserializeOwned>(
+        &self,
+        path: &str,
+    ) -> io::Result<Result<T, ClientError>> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let client = Client::new(self.endpoints.clone(), ANSWER_MAX)
             .with_credentials(self.credentials.clone());
-        Ok(runtime.block_on(client.get::<SelfStatus>("/v1/self")).map(drop))
+        Ok(runtime.block_on(client.get(path)))
     }
 }
 

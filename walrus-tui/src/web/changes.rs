@@ -62,7 +62,7 @@ impl<'a> Step<'a> {
 
     /// Sends a request to the cluster, if the lock allows changes.
     fn send(&self, request: ChangeRequest) -> ChangeResponse {
-        let Some(access) = &self.visitor.hub.access else {
+        let Some(access) = &self.visitor.access else {
             return request.failed(ApiError::new(Code::Refused, "a recording cannot be changed"));
         };
         match self.app.permit() {
@@ -94,7 +94,7 @@ impl<'a> Step<'a> {
     fn form(&mut self, form: &Form, status: StatusCode) -> Response {
         // The form is of use without its choices too, so it does not wait long for them.
         let details = self.app.kind().finder_details();
-        self.visitor.hub.fill(&mut self.app, details, Instant::now() + FINDER_PATIENCE);
+        self.visitor.fill(&mut self.app, details, Instant::now() + FINDER_PATIENCE);
         self.page(status, &fields::form(&self.app.model, form, &self.back))
     }
 
@@ -267,7 +267,7 @@ pub(super) fn run(request: &Request, visitor: &Visitor) -> Response {
         return step.confirm(&proposal, &Origin::Command, Some(mistake));
     }
     let response = step.send(ChangeRequest::Do(work));
-    visitor.hub.refresh();
+    visitor.refresh();
     // The page from which an object is deleted may be its own.
     if matches!(proposal.verb.as_str(), "topic delete" | "group delete") {
         step.back = Address::of(Place::Screen(step.back.link.place.screen()));
@@ -292,7 +292,7 @@ pub(super) fn bundle(request: &Request, visitor: &Visitor) -> Response {
     }
     let written = || {
         let access =
-            visitor.hub.access.as_ref().ok_or_else(|| io::Error::other("this is a recording"))?;
+            visitor.access.as_ref().ok_or_else(|| io::Error::other("this is a recording"))?;
         let _only_one =
             visitor.bundling.try_lock().ok_or_else(|| io::Error::other("one is being written"))?;
         let mut file = tempfile::tempfile()?;

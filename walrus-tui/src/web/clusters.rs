@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use walrus_admin_client::context::{Config, NoContext};
 
 use super::{
-    hub::{Feed, Hub},
+    hub::{Feed, Hub, Started},
     visitor::Visitor,
 };
 use crate::{
@@ -82,7 +82,11 @@ impl Clusters {
     }
 
     pub(super) fn close_idle(&self) {
-        self.others.lock().retain(|open| open.used_at.elapsed() < IDLE_MAX);
+        let mut others = self.others.lock();
+        others.retain(|open| open.used_at.elapsed() < IDLE_MAX);
+        for visitor in others.iter().map(|open| &open.visitor).chain([&self.first]) {
+            visitor.drop_idle();
+        }
     }
 
     fn find(&self, context: &str) -> Option<Arc<Visitor>> {
@@ -130,7 +134,8 @@ fn visitor(
     config: &Config,
     first: &Target,
 ) -> io::Result<Arc<Visitor>> {
-    let mut visitor = Visitor::new(None, Hub::start(feed)?, target);
+    let Started { hub, access } = Hub::start(feed)?;
+    let mut visitor = Visitor::of_token(hub, access, target);
     visitor.contexts = config.contexts.keys().cloned().collect();
     if first.context.is_none() {
         visitor.first_endpoint.clone_from(&first.endpoint);

@@ -1,4 +1,4 @@
-//! The data that all tabs of one user share.
+//! The data that all tabs of a console share.
 //!
 //! A hub follows the cluster once. A page asks it for detail data, which it then loads until no page
 //! has asked for a while.
@@ -12,16 +12,19 @@ use std::{
 
 use parking_lot::{Condvar, Mutex};
 use tokio::sync::watch;
+use walrus_admin_api::event::EventKind;
 use walrus_recording::Recorder;
 use walrus_types::{TimestampMs, UptimeMs};
 
-use super::{configs::ConfigReads, searches::Searches};
 use crate::{
     app::{App, Message, past::Speed},
     model::Model,
     source::{
-        self, ClusterAccess, DataRequest, Detail, Running, Source, Update, history, live::Cluster,
-        replay::Replay, simulated::Demo, tape::Tape,
+        self, ClusterAccess, DataRequest, Detail, Running, Source, Update, history,
+        live::{Cluster, OwnDetails},
+        replay::Replay,
+        simulated::Demo,
+        tape::Tape,
     },
     theme::Theme,
 };
@@ -31,7 +34,7 @@ const WATCH_IDLE: Duration = Duration::from_secs(15);
 /// The lists that charts are made of are loaded for longer, so that a visit elsewhere leaves no gap.
 const CHARTS_IDLE: Duration = Duration::from_secs(60);
 /// With more, that which no page has asked for for the longest time is given up.
-const WATCHES_MAX: usize = 48;
+const WATCHES_MAX: usize = 256;
 /// The nodes are asked for a time that is at least this long ago. They sample every 10 seconds.
 const HISTORY_FROM_MS: i64 = 30_000;
 
@@ -50,13 +53,15 @@ pub(super) struct Hub {
     updated: Condvar,
     began: Instant,
     origin: Origin,
-    /// Sends changes and reads records; `None` for a recording.
-    pub(super) access: Option<Arc<dyn ClusterAccess>>,
-    pub(super) searches: Searches,
-    pub(super) configs: ConfigReads,
     /// The last history that was loaded from the nodes. Its lock also makes pages of the past, which
     /// take long, wait for each other.
     history: Mutex<Option<Tape>>,
+}
+
+pub(super) struct Started {
+    pub(super) hub: Arc<Hub>,
+    /// Sends changes and reads records with the login of the feed; `None` for a recording.
+    pub(super) access: Option<Arc<dyn ClusterAccess>>,
 }
 
 #[expect(clippy::large_enum_variant, reason = "there is one for each cluster")]
@@ -72,6 +77,8 @@ struct State {
     tape: Tape,
     watches: Vec<Watch>,
     refreshes: u64,
+    /// See [`Hub::doubts`].
+    doubts: u64,
 }
 
 struct Watch {
@@ -81,41 +88,58 @@ struct Watch {
 }
 
 impl Hub {
-    pub(super) fn start(feed: Feed) -> io::Result<Arc<Self>> {
-        let (source, cluster): (Box<dyn Source>, _) = match feed {
-            Feed::Live(cluster) if cluster.observing.is_some() => (Box::new(cluster), None),
-            Feed::Live(cluster) => (Box::new(cluster.clone()), Some(cluster)),
-            Feed::Demo(demo) => (Box::new(demo), None),
-            Feed::Recording(tape, at) => {
-                return Ok(Arc::new(Self::new(Instant::now(), Origin::Recording(at), None, tape)));
-            }
-        };
+    pub(super) fn start(feed: Feed) -> io::Result<Started> {
         let began = Instant::now();
-        let Running { told, wanted, access } = source::start(source, began)?;
-        let hub =
-            Arc::new(Self::new(began, Origin::Running(wanted, cluster), access, Tape::ring()));
-        let weak = Arc::downgrade(&hub);
-        drop(thread::Builder::new().name("hub".to_owned()).spawn(move || receive(&weak, &told))?);
-        Ok(hub)
+        match feed {
+            Feed::Live(cluster) if cluster.observing.is_some() => {
+                Self::run(Box::new(cluster), None, began)
+            }
+            Feed::Live(cluster) => Self::run(Box::new(cluster.clone()), Some(cluster), began),
+            Feed::Demo(demo) => Self::run(Box::new(demo), None, began),
+            Feed::Recording(tape, at) => {
+                let hub = Arc::new(Self::new(began, Origin::Recording(at), tape));
+                Ok(Started { hub, access: None })
+            }
+        }
     }
 
-    fn new(
+    /// A hub with the same clock that has only detail data, loaded with another login.
+    pub(super) fn for_details(&self, cluster: Cluster) -> io::Result<Arc<Self>> {
+        Ok(Self::run(Box::new(OwnDetails(cluster)), None, self.began)?.hub)
+    }
+
+    fn run(
+        source: Box<dyn Source>,
+        with_history: Option<Cluster>,
         began: Instant,
-        origin: Origin,
-        access: Option<Arc<dyn ClusterAccess>>,
-        tape: Tape,
-    ) -> Self {
-        let state = State { model: Model::default(), tape, watches: Vec::new(), refreshes: 0 };
+    ) -> io::Result<Started> {
+        let Running { told, wanted, access } = source::start(source, began)?;
+        let hub = Arc::new(Self::new(began, Origin::Running(wanted, with_history), Tape::ring()));
+        let weak = Arc::downgrade(&hub);
+        drop(thread::Builder::new().name("hub".to_owned()).spawn(move || receive(&weak, &told))?);
+        Ok(Started { hub, access })
+    }
+
+    fn new(began: Instant, origin: Origin, tape: Tape) -> Self {
+        let model = Model::default();
+        let state = State { model, tape, watches: Vec::new(), refreshes: 0, doubts: 0 };
         Self {
             state: Mutex::new(state),
             updated: Condvar::new(),
             began,
             origin,
-            access,
-            searches: Searches::default(),
-            configs: ConfigReads::default(),
             history: Mutex::new(None),
         }
+    }
+
+    /// A number that grows whenever a password or a role has changed, or may have changed unseen.
+    pub(super) fn doubts(&self) -> u64 {
+        self.state.lock().doubts
+    }
+
+    /// Whether no page has asked for detail data for a while.
+    pub(super) fn is_idle(&self) -> bool {
+        self.state.lock().watches.iter().all(Watch::is_idle)
     }
 
     pub(super) fn clock(&self) -> UptimeMs {
@@ -176,7 +200,6 @@ impl Hub {
 
     /// Loads all detail data again, after a change.
     pub(super) fn refresh(&self) {
-        self.configs.forget();
         let mut state = self.state.lock();
         state.refreshes += 1;
         for watch in &mut state.watches {
@@ -254,6 +277,15 @@ fn load(cluster: &Cluster, at: TimestampMs) -> Result<Tape, String> {
     Ok(Replay::new(bytes.as_slice()).map_err(|why| why.to_string())?.into_tape())
 }
 
+fn may_change_logins(update: &Update) -> bool {
+    match update {
+        Update::Events(Some(events)) => events.iter().any(|event| event.kind == EventKind::User),
+        // The node sends no events, or none is reached.
+        Update::Events(None) | Update::Lost { .. } => true,
+        _ => false,
+    }
+}
+
 /// Applies the updates of the source until the hub is dropped.
 fn receive(hub: &Weak<Hub>, updates: &Receiver<Update>) {
     let mut recorder = Recorder::default();
@@ -268,12 +300,12 @@ fn receive(hub: &Weak<Hub>, updates: &Receiver<Update>) {
         {
             watch.newest = Some((update.clone(), now));
         }
+        state.doubts += u64::from(may_change_logins(&update));
         state.model.hear(update.clone(), now, &[]);
         state.watches.retain(|watch| !watch.is_idle());
         hub.request(&state);
         drop(state);
         hub.updated.notify_all();
-        hub.searches.drop_idle();
         // An update that is too large for a record is missing only when somebody looks back.
         if update.is_recorded()
             && let Ok(record) = recorder.take(&update, now)

@@ -37,11 +37,11 @@ pub(super) fn failed(
 /// Reads the configs of a topic if the console shows them, and returns the pace that its page
 /// needs once it has its other data. Those of a Kafka cluster are awaited only until `deadline`.
 pub(super) fn read_configs(app: &mut App, visitor: &Visitor, deadline: Instant) -> Pace {
-    let (Place::Configs(topic), Some(access)) = (app.place().clone(), &visitor.hub.access) else {
+    let (Place::Configs(topic), Some(access)) = (app.place().clone(), &visitor.access) else {
         return Pace::Live;
     };
     let read = if app.kind().is_kafka() {
-        visitor.hub.configs.get(access, &topic, deadline)
+        visitor.configs.get(access, &topic, deadline)
     } else {
         Some(access.configs(&topic, app.model.admin_endpoints()))
     };

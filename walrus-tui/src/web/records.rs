@@ -63,7 +63,7 @@ pub(super) fn show(
     let mut is_whole = app.records.as_ref().is_some_and(|records| !records.is_awaited());
     if let Place::Topic(_) = address.link.place {
         let details = app.details();
-        is_whole &= visitor.hub.fill(&mut app, &details, deadline);
+        is_whole &= visitor.fill(&mut app, &details, deadline);
     }
     let pace = if is_whole { Pace::Live } else { Pace::Loading };
     pages::respond(
@@ -113,15 +113,14 @@ pub(super) fn load(
     repeats: bool,
     deadline: Instant,
 ) -> Result<bool, NoRecords> {
-    let hub = &visitor.hub;
-    let access = hub.access.clone().ok_or(NoRecords::Recording)?;
+    let access = visitor.access.clone().ok_or(NoRecords::Recording)?;
     let typed = address.link.find.as_deref().unwrap_or_default();
-    let query = Query::parse(typed, hub.now()).map_err(NoRecords::Query)?;
+    let query = Query::parse(typed, visitor.hub.now()).map_err(NoRecords::Query)?;
     let Some(records) = Records::at_place(&address.link.place, query) else { return Ok(false) };
     let rows = address.page.unwrap_or(0).saturating_mul(html::PAGE_ROWS);
     let reader = Reader { access, known: app.model.admin_endpoints() };
     let mut records =
-        hub.searches.find(Wanted { records, rows, repeats }, reader)?.records(deadline);
+        visitor.searches.find(Wanted { records, rows, repeats }, reader)?.records(deadline);
     if !address.filter.is_empty() {
         records.edit_filter(|filter| filter.clone_from(&address.filter));
     }

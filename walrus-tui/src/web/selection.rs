@@ -39,6 +39,6 @@ pub(super) fn restore(address: &Address, visitor: &Visitor) -> Result<App, Selec
     }
     pages::read_configs(&mut app, visitor, deadline);
     let details = app.details();
-    visitor.hub.fill(&mut app, &details, deadline);
+    visitor.fill(&mut app, &details, deadline);
     if pages::select(&mut app, address) { Ok(app) } else { Err(SelectionError::Gone) }
 }

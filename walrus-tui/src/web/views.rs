@@ -55,10 +55,10 @@ fn present(request: &Request, address: &Address, visitor: &Visitor) -> Response 
     let whole_pace = read_configs(&mut app, visitor, deadline);
     // The list comes first, because the data of its preview depends on the selected row.
     let details = app.details();
-    let mut is_whole = visitor.hub.fill(&mut app, &details[..details.len().min(1)], deadline);
+    let mut is_whole = visitor.fill(&mut app, &details[..details.len().min(1)], deadline);
     let mut is_selected = select(&mut app, address);
     let details = app.details();
-    is_whole &= visitor.hub.fill(&mut app, &details, deadline) && app.model.seen().is_some();
+    is_whole &= visitor.fill(&mut app, &details, deadline) && app.model.seen().is_some();
     is_selected |= !is_whole;
     let pace = if is_whole { whole_pace } else { Pace::Loading };
     respond(&Frame { pace, ..Frame::still(&app, address, visitor) }, is_selected)
@@ -106,7 +106,7 @@ pub(super) fn find(request: &Request, visitor: &Visitor) -> Response {
     let mut app = recorded.unwrap_or_else(|| {
         let mut app = visitor.present(deadline);
         let details = app.kind().finder_details();
-        visitor.hub.fill(&mut app, details, deadline);
+        visitor.fill(&mut app, details, deadline);
         app
     });
     app.places = vec![back.link.place.clone()];

@@ -2,6 +2,7 @@
 
 use std::{
     collections::VecDeque,
+    io,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -11,10 +12,10 @@ use subtle::ConstantTimeEq as _;
 use uuid::Uuid;
 use walrus_login::Secret;
 
-use super::hub::Hub;
+use super::{configs::ConfigReads, hub::Hub, searches::Searches};
 use crate::{
     app::{App, Target, guard::Guard},
-    source::change::Proposal,
+    source::{ClusterAccess, Detail, Source as _, Update, change::Proposal, live::Cluster},
 };
 
 /// The plans that wait for a confirmation; the oldest is dropped. Each has a thread.
@@ -25,7 +26,14 @@ const PLAN_AGE_MAX: Duration = Duration::from_secs(10 * 60);
 pub(super) struct Visitor {
     /// `None` for the holder of the token.
     pub(super) user: Option<String>,
+    /// Users who have logged in share one. [`Visitor::fill`] asks it only for what all may see.
     pub(super) hub: Arc<Hub>,
+    /// `None` for the holder of the token, whose hub has its own login.
+    own: Option<Own>,
+    /// Sends changes and reads records as this visitor; `None` for a recording.
+    pub(super) access: Option<Arc<dyn ClusterAccess>>,
+    pub(super) searches: Searches,
+    pub(super) configs: ConfigReads,
     target: Target,
     /// The contexts that this visitor can switch to.
     pub(super) contexts: Vec<String>,
@@ -37,6 +45,13 @@ pub(super) struct Visitor {
     pub(super) bundling: Mutex<()>,
 }
 
+/// Loads the detail data that depends on who asks.
+struct Own {
+    cluster: Cluster,
+    /// It runs only while a page needs it.
+    hub: Mutex<Option<Arc<Hub>>>,
+}
+
 struct KeptPlan {
     id: Uuid,
     made_at: Instant,
@@ -44,17 +59,75 @@ struct KeptPlan {
 }
 
 impl Visitor {
-    pub(super) fn new(user: Option<String>, hub: Arc<Hub>, target: Target) -> Self {
+    pub(super) fn of_token(
+        hub: Arc<Hub>,
+        access: Option<Arc<dyn ClusterAccess>>,
+        target: Target,
+    ) -> Self {
         let guard = Mutex::new(target.guard());
         Self {
-            user,
+            user: None,
             hub,
+            own: None,
+            access,
+            searches: Searches::default(),
+            configs: ConfigReads::default(),
             target,
             contexts: Vec::new(),
             first_endpoint: None,
             guard,
             plans: Mutex::default(),
             bundling: Mutex::default(),
+        }
+    }
+
+    /// `cluster` has the login of the user.
+    pub(super) fn of_user(
+        user: String,
+        shared: Arc<Hub>,
+        cluster: Cluster,
+        target: Target,
+    ) -> Self {
+        let access = cluster.access();
+        let own = Some(Own { cluster, hub: Mutex::default() });
+        Self { user: Some(user), own, ..Self::of_token(shared, access, target) }
+    }
+
+    /// As [`Hub::fill`], with each detail from the hub that may load it.
+    pub(super) fn fill(&self, app: &mut App, details: &[Detail], deadline: Instant) -> bool {
+        let Some(own) = &self.own else { return self.hub.fill(app, details, deadline) };
+        let (shared, personal): (Vec<_>, Vec<_>) =
+            details.iter().cloned().partition(Detail::is_for_all_viewers);
+        let is_whole = self.hub.fill(app, &shared, deadline);
+        if personal.is_empty() {
+            return is_whole;
+        }
+        match own.hub(&self.hub) {
+            Ok(hub) => hub.fill(app, &personal, deadline) && is_whole,
+            Err(why) => {
+                for detail in &personal {
+                    let failed = Update::failed(detail.clone(), why.to_string());
+                    app.model.hear(failed, self.hub.clock(), &personal);
+                }
+                is_whole
+            }
+        }
+    }
+
+    /// Loads all detail data again, after a change.
+    pub(super) fn refresh(&self) {
+        self.configs.forget();
+        self.hub.refresh();
+        if let Some(hub) = self.own.as_ref().and_then(|own| own.hub.lock().clone()) {
+            hub.refresh();
+        }
+    }
+
+    /// Frees what no page has needed for a while.
+    pub(super) fn drop_idle(&self) {
+        self.searches.drop_idle();
+        if let Some(own) = &self.own {
+            drop(own.hub.lock().take_if(|hub| hub.is_idle()));
         }
     }
 
@@ -87,6 +160,16 @@ impl Visitor {
         let at = plans.iter().position(|plan| Ok(plan.id) == id.parse())?;
         let plan = plans.remove(at)?;
         (plan.made_at.elapsed() < PLAN_AGE_MAX).then_some(plan.proposal)
+    }
+}
+
+impl Own {
+    fn hub(&self, shared: &Hub) -> io::Result<Arc<Hub>> {
+        let mut hub = self.hub.lock();
+        if let Some(running) = &*hub {
+            return Ok(Arc::clone(running));
+        }
+        Ok(Arc::clone(hub.insert(shared.for_details(self.cluster.clone())?)))
     }
 }
 

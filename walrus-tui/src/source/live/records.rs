@@ -8,7 +8,7 @@ use std::{
 
 use walrus_admin_client::Client;
 use walrus_kafka_client::{
-    At, Client as Kafka, Config, Error, Isolation, Limits, Reader, ResponseError, Security,
+    At, Client as Kafka, Config, Error, Isolation, Limits, Reader, ResponseError,
 };
 use walrus_schema_client::{Decoder, Registry};
 
@@ -87,9 +87,7 @@ pub(super) async fn connect(admin: &Client) -> Result<Kafka, ReadError> {
     }
     let limits =
         Limits { connect: CLIENT_PORT_MAX, answer: CLIENT_PORT_MAX, retry: CLIENT_PORT_MAX };
-    let credentials = admin.credentials();
-    let security = Security::new(credentials.tls().cloned(), credentials.login().cloned());
-    Ok(Kafka::new(addresses, limits).secured(security))
+    Ok(Kafka::new(addresses, limits).secured(admin.credentials().for_kafka()))
 }
 
 /// Adds a hint to an error.
