@@ -1,4 +1,4 @@
-//! Writes the pages that ask something: the login, commands, the editor, plans, and their results.
+//! Writes the pages that ask something: commands, the editor, plans, and their results.
 
 use maud::{Markup, html};
 use uuid::Uuid;
@@ -25,23 +25,6 @@ pub(in crate::web) fn notice(title: &str, sentence: &str) -> Markup {
         main.alone { .panel { h1 { (title) } p { (sentence) } p { a href="/" { "Go to the overview" } } } }
     };
     document(title, &body)
-}
-
-pub(in crate::web) fn login(back: &Address, user: &str, failure: Option<&str>) -> Markup {
-    let body = html! {
-        main.alone {
-            form.panel.form method="post" action="/login" {
-                h1.brand { img src="/icon.svg" alt="" width="34" height="34"; "Walrus" }
-                p.dim { "Log in as a user of the cluster. You will have the permissions of that user." }
-                @if let Some(why) = failure { p.error role="alert" { (printable(why)) } }
-                input type="hidden" name="back" value=(back);
-                label { "User" input name="user" value=(user) required autofocus autocomplete="username" autocapitalize="none"; }
-                label { "Password" input type="password" name="password" required autocomplete="current-password"; }
-                button.primary { "Log in" }
-            }
-        }
-    };
-    document("Log in", &body)
 }
 
 /// Each match with its URL.

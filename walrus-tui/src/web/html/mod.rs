@@ -7,6 +7,7 @@ mod cell;
 mod chart;
 pub(super) mod fields;
 pub(super) mod forms;
+pub(super) mod login;
 mod panel;
 mod pictures;
 mod ranges;
@@ -46,7 +47,7 @@ pub(super) struct Frame<'a> {
 impl<'a> Frame<'a> {
     /// That of a page which is not updated.
     pub(super) fn still(app: &'a App, address: &'a Address, visitor: &'a Visitor) -> Self {
-        let is_recording = visitor.hub.access.is_none();
+        let is_recording = visitor.access.is_none();
         Self {
             app,
             address,
@@ -133,7 +134,8 @@ fn top(frame: &Frame<'_>) -> Markup {
             }
             button #theme type="button" data-keep { "Light/dark" }
             @if let Some(user) = frame.user {
-                form method="post" action="/logout" { button { "Log out " (printable(user)) } }
+                a.user href=(Address::of(Place::Screen(Screen::Whoami))) title="Your user groups, role and ACLs" { (printable(user)) }
+                form method="post" action="/logout" { button { "Log out" } }
             }
         }
     }
