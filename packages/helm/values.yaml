@@ -51,7 +51,7 @@ tls:
   admin: ""
   # optional: also accept connections without TLS, while a running cluster is secured.
   mode: required
-# How clients log in: scram, plain, or both as "scram,plain". If empty, no login is needed.
+# How clients log in: scram, plain, oauthbearer, or several as "scram,plain". If empty, no login is needed.
 login: ""
 
 # A volume for each node. It stays when the node or the release is deleted.
@@ -96,6 +96,14 @@ console:
   enabled: false
   # With TLS: names by which browsers reach it, besides those in the certificate of the nodes.
   hosts: []
+  # With TLS: the address under which an ingress serves it, like https://tools.example.org/walrus,
+  # and the networks of that ingress, whose X-Forwarded-For names the visitor.
+  url: ""
+  trustedProxies: []
+  # It offers single sign-on if settings.oauth has a client-id. For a client of its own, give its id,
+  # and a secret whose key "secret" has that client's secret.
+  clientId: ""
+  clientSecret: ""
 
 resources:
   requests:

@@ -34,6 +34,21 @@ spec:
             {{- range .Values.console.hosts }}
             - --web-host={{ . }}
             {{- end }}
+            {{- with .Values.console.url }}
+            - {{ printf "--web-url=%s" . | quote }}
+            {{- end }}
+            {{- range .Values.console.trustedProxies }}
+            - {{ printf "--web-trusted-proxy=%s" . | quote }}
+            {{- end }}
+            {{- with .Values.console.clientId }}
+            - {{ printf "--web-client-id=%s" . | quote }}
+            {{- end }}
+          {{- with .Values.console.clientSecret }}
+          env:
+            - name: WALRUS_WEB_CLIENT_SECRET
+              valueFrom:
+                secretKeyRef: {name: {{ . | quote }}, key: secret}
+          {{- end }}
           ports:
             - {name: https, containerPort: 7070}
           readinessProbe:
