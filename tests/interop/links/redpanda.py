@@ -124,7 +124,7 @@ def check_access(scene: Scene) -> None:
     check_warning(json.loads(scene.ctl("link copy-access old --dry-run -o json")))
     scene.ctl("link copy-access old --yes")
     acls = json.loads(scene.ctl("acl list -o json"))["items"]
-    same([acl["principal"] for acl in acls], ["User:alice"], "the principals with ACLs")
+    same([acl["principal"] for acl in acls], ["Group:sales", "User:alice"], "the principals with ACLs")
 
 
 def check_creation(scene: Scene) -> None:

@@ -8,6 +8,7 @@ import base64
 import functools
 import hashlib
 import hmac
+import ssl
 import struct
 
 import brokers
@@ -15,6 +16,7 @@ import cases
 import logins
 import probe
 from brokers import until
+from provider import Provider
 
 PATIENCE_S = 60
 SCRAM_SHA_256 = 1
@@ -49,6 +51,19 @@ class Walrus(brokers.Walrus):
         self.flags = ["--listener", f"users=127.0.0.1:{self.login_port},tls=off,login=scram"]
 
 
+class WalrusWithTokens(Walrus):
+    """Its second port has TLS, and asks for the token of an identity provider."""
+
+    def prepare(self):
+        self.login_port = brokers.free_port()
+        self.certs = self.folder / "certs"
+        brokers.walrusctl("tls", "init", self.certs)
+        self.provider = Provider(self.certs)
+        self.settings = WALRUS_SETTINGS + self.provider.settings(groups_claim="groups")
+        self.flags = ["--tls-dir", self.certs, "--tls", "optional", "--listener",
+                      f"users=127.0.0.1:{self.login_port},tls=required,login=oauthbearer"]
+
+
 class Client(probe.Connection):
     """A connection that speaks every key."""
 
@@ -77,6 +92,11 @@ class Client(probe.Connection):
         signature = sign(hashlib.sha256(key).digest(), f"{bare},{first},{last}".encode())
         proof = bytes(a ^ b for a, b in zip(key, signature))
         self.step(user, f"{last},p={base64.b64encode(proof).decode()}")
+
+    def log_in_with_token(self, token, ca):
+        self.socket = ssl.create_default_context(cafile=ca).wrap_socket(self.socket, server_hostname="localhost")
+        self.expect(0, self.ask("SaslHandshake", {"mechanism": "OAUTHBEARER"}, 1), "a token")
+        self.step("a token", f"n,,\x01auth=Bearer {token}\x01\x01")
 
     def step(self, user, text):
         answer = self.ask("SaslAuthenticate", {"authBytes": text.encode()}, 2)
@@ -168,11 +188,15 @@ class Scene:
 
         until("the broker knows all users", known)
 
+    @staticmethod
+    def principal(user, _rule):
+        return f"User:{user}"
+
     def make_rules(self):
         for at in range(0, len(cases.RULES), RULES_AT_ONCE):
             answer = self.admin.ask("CreateAcls", {"creations": [
                 {"resourceType": rule.type, "resourceName": rule.name,
-                 "resourcePatternType": rule.pattern, "principal": f"User:{user}",
+                 "resourcePatternType": rule.pattern, "principal": self.principal(user, rule),
                  "host": rule.host, "operation": rule.operation, "permissionType": rule.permission}
                 for user, rule in cases.RULES[at : at + RULES_AT_ONCE]]})
             for result in answer["Results"]:
@@ -207,6 +231,25 @@ class Scene:
                     self.remove("gone")
             client.socket.close()
         return found
+
+
+class SceneOfUserGroups(Scene):
+    """No rule names a user. Each user is in one user group with its permissions, and in another with its denials.
+
+    So the table has members, members of a denied group, and with "no rule" somebody who is in neither.
+    """
+
+    @staticmethod
+    def principal(user, rule):
+        if user == "*":
+            return "User:*"
+        return f"Group:/denied/{user}" if rule.permission == cases.DENY else f"Group:/allowed/{user}"
+
+    def log_in(self, user):
+        client = Client(f"127.0.0.1:{self.broker.login_port}", self.messages, self.versions)
+        token = self.broker.provider.token(user, groups=["/allowed", f"/allowed/{user}", f"/denied/{user}"])
+        client.log_in_with_token(token, self.broker.certs / "ca.pem")
+        return client
 
 
 #: Not authorized: for a topic, a group, the cluster, a transactional id.

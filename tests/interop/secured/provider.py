@@ -42,15 +42,19 @@ class Provider:
         self.server.socket = context.wrap_socket(self.server.socket, server_side=True)
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
 
-    def settings(self):
+    def settings(self, groups_claim=None):
         """The section of the node's settings."""
         section = {"key-set": f"https://localhost:{self.server.server_port}/keys",
                    "ca": str(self.certs / "ca.pem"), "issuer": ISSUER, "audience": AUDIENCE}
+        if groups_claim:
+            section["groups-claim"] = groups_claim
         return f"oauth: {json.dumps(section)}\n"
 
-    def token(self, user, valid_s=3600, key="one", audience=AUDIENCE):
+    def token(self, user, valid_s=3600, key="one", audience=AUDIENCE, groups=None):
         expires = int(time.time()) + valid_s
         claims = {"iss": ISSUER, "aud": audience, "sub": user, "iat": expires - 3600, "exp": expires}
+        if groups is not None:
+            claims["groups"] = groups
         parts = ({"alg": "RS256", "kid": key}, claims)
         signed = ".".join(encoded(json.dumps(part).encode()) for part in parts)
         signature = openssl("dgst", "-sha256", "-sign", self.key, given=signed.encode())

@@ -15,7 +15,7 @@ use rustls::{
     ClientConfig, ClientConnection, RootCertStore, StreamOwned,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
 };
-use serde_json::json;
+use serde_json::{Value, json};
 use walrus_tests::{Node, NodeSettings, folder, raw::RawClient};
 use walrus_wire::kafka_protocol::messages::{
     MetadataRequest, SaslAuthenticateRequest, SaslHandshakeRequest,
@@ -41,7 +41,10 @@ impl Secured {
         let keys = dir.path().join("keys.json");
 
         fs::write(&keys, key_set(1))?;
-        let oauth = json!({"key-set": keys, "issuer": "i", "audience": "a", "clock-skew-ms": 0});
+        let oauth = json!({
+            "key-set": keys, "issuer": "i", "audience": "a", "clock-skew-ms": 0,
+            "groups-claim": "groups",
+        });
         let audit = json!({"file": certs.join("audit.log")});
         let yaml = format!("security: {{{security}}}\noauth: {oauth}\naudit: {audit}\n");
         let settings = NodeSettings::with(&yaml).flag("--tls-dir", certs.display());
@@ -103,10 +106,22 @@ pub(crate) fn key_set(number: u8) -> String {
 
 /// The login with a token of this key that is valid for these seconds.
 pub(crate) fn token(number: u8, user: &str, seconds: u64) -> (&'static str, String) {
+    as_login(&jwt(number, seconds, &json!({"sub": user})))
+}
+
+pub(crate) fn as_login(jwt: &str) -> (&'static str, String) {
+    ("OAUTHBEARER", format!("n,,\u{1}auth=Bearer {jwt}\u{1}\u{1}"))
+}
+
+/// A token of this key. The `further` claims can replace the usual ones.
+pub(crate) fn jwt(number: u8, seconds: u64, further: &Value) -> String {
     let expires = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() + seconds;
-    let claims = json!({"iss": "i", "aud": "a", "sub": user, "exp": expires});
+    let mut claims = json!({"iss": "i", "aud": "a", "exp": expires});
+    for (name, value) in further.as_object().into_iter().flatten() {
+        claims[name] = value.clone();
+    }
     let signed =
         [json!({"alg": "EdDSA"}), claims].map(|part| BASE64.encode(part.to_string())).join(".");
     let signature = BASE64.encode(key(number).sign(signed.as_bytes()));
-    ("OAUTHBEARER", format!("n,,\u{1}auth=Bearer {signed}.{signature}\u{1}\u{1}"))
+    format!("{signed}.{signature}")
 }

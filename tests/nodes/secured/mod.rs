@@ -7,6 +7,7 @@ mod joining;
 mod logins;
 mod observed;
 mod password_files;
+mod user_groups;
 
 use std::{
     fs,

@@ -1,4 +1,5 @@
-//! The users of the application, each with a password, a quota, a permission and a denial.
+//! The users of the application, each with a password, a quota, a permission and a denial. Each has
+//! a team too, whose user group has a permission.
 //!
 //! Simulated nodes apply no ACLs, so this checks only what the sites store.
 
@@ -14,8 +15,12 @@ use walrus_metadata::Metadata;
 use crate::{outcome::Failure, scenes::links::site::Site};
 
 const QUOTA: &str = "producer_byte_rate";
-/// The permission, the kind of resource and its name for each ACL of a user.
-const RULES: [[&str; 3]; 2] = [["allow", "topic", "events"], ["deny", "subject", "prices-value"]];
+/// The permission, the type of principal, the kind of resource and its name for each ACL of a user.
+const RULES: [[&str; 4]; 3] = [
+    ["allow", "User", "topic", "events"],
+    ["deny", "User", "subject", "prices-value"],
+    ["allow", "Group", "topic", "prices"],
+];
 
 /// The names of the users who have access now.
 #[derive(Debug, Clone, Default)]
@@ -56,8 +61,8 @@ impl Users {
         for user in &self.0 {
             wanted.insert(format!("a password of {user}"));
             wanted.insert(format!("a quota of user={user}"));
-            for [permission, _resource, name] in RULES {
-                wanted.insert(format!("{permission} User:{user} {name}"));
+            for [permission, kind, _resource, name] in RULES {
+                wanted.insert(format!("{permission} {kind}:{user} {name}"));
             }
         }
         let mut found = BTreeSet::new();
@@ -86,10 +91,10 @@ fn quota(user: &str, rate: Option<&str>) -> Edit {
     Edit::Quotas { entity, values }
 }
 
-fn rules(user: &str) -> [Rule; 2] {
-    RULES.map(|[permission, resource, name]| Rule {
+fn rules(user: &str) -> [Rule; 3] {
+    RULES.map(|[permission, kind, resource, name]| Rule {
         permission: permission.to_owned(),
-        principal: format!("User:{user}"),
+        principal: format!("{kind}:{user}"),
         operation: "read".to_owned(),
         resource: resource.to_owned(),
         name: name.to_owned(),
