@@ -15,7 +15,7 @@ const PHONE = { width: 390, height: 844 };
 /** The screens, and a page of each other kind. The demo has these objects, and the tests make them. */
 const PAGES = [
   "/", "/topics", "/leases", "/segments", "/gc", "/schemas", "/groups", "/clients", "/rejections",
-  "/users", "/acls", "/quotas", "/nodes", "/disks", "/raft", "/links", "/settings", "/operations",
+  "/users", "/acls", "/quotas", "/whoami", "/nodes", "/disks", "/raft", "/links", "/settings", "/operations",
   "/playbooks", "/journal", "/topics/orders", "/topics/orders/0", "/topics/orders/0/records",
   "/groups/billing", "/why/group/billing", "/why/client/checkout-1", "/nodes/1/impact",
   "/?range=week", "/groups/billing?range=day",
@@ -24,7 +24,7 @@ const PAGES = [
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), "walrus-browser-"));
 // The programs must not find a context or an endpoint of the user.
-const env = { PATH: process.env.PATH, XDG_CONFIG_HOME: directory };
+const env = { PATH: process.env.PATH, XDG_CONFIG_HOME: directory, XDG_STATE_HOME: directory };
 const children = [];
 const browsers = [];
 
@@ -43,20 +43,30 @@ function writeFile(name, text) {
   return file;
 }
 
-/** Starts a node. With `isSecured` it has TLS and logins, and `ctl` runs as its administrator. */
-async function startNode({ isSecured, name = "node" }) {
-  const admin = `127.0.0.1:${await freePort()}`;
+/** Makes the certificates that all secured programs share, and returns their directory. */
+function makeCertificates() {
   const certificates = path.join(directory, "certificates");
+  if (!fs.existsSync(certificates)) {
+    execFileSync(process.env.WALRUSCTL, ["tls", "init", certificates, "--host", "127.0.0.1"], { env, stdio: "pipe" });
+  }
+  return certificates;
+}
+
+/**
+ * Starts a node. With `isSecured` it has TLS and logins, and `ctl` runs as its administrator.
+ * With the settings in `oauth` it accepts tokens too.
+ */
+async function startNode({ isSecured, name = "node", oauth }) {
+  const admin = `127.0.0.1:${await freePort()}`;
+  const certificates = isSecured ? makeCertificates() : undefined;
   const run = (words, input) => execFileSync(process.env.WALRUSCTL, words, { env, input, encoding: "utf8", stdio: "pipe" });
   const tls = isSecured ? ["--tls-dir", certificates] : [];
-  if (isSecured) {
-    run(["tls", "init", certificates, "--host", "127.0.0.1"]);
-  }
-  const settings = writeFile("node.yaml", "storage:\n  wal-ring-bytes: 64MiB\n  hot-tail-bytes: 16MiB\n");
+  const storage = { "wal-ring-bytes": "64MiB", "hot-tail-bytes": "16MiB" };
+  const settings = writeFile("node.yaml", JSON.stringify({ storage, oauth }));
   const flags = [
     "--config", settings, "--data-dir", path.join(directory, name), "--log-file", path.join(directory, `${name}.log`),
     "--client-port", "0", "--raft-port", "0", "--admin-port", admin.split(":")[1],
-    ...tls, ...(isSecured ? ["--login", "scram"] : []),
+    ...tls, ...(isSecured ? ["--login", oauth ? "scram,oauthbearer" : "scram"] : []),
   ];
   children.push(spawn(process.env.WALRUSD, flags, { env, stdio: ["ignore", "ignore", "inherit"] }));
   const ctl = (line, input = "") => run(["--endpoint", admin, ...tls, ...line.split(" ")], input);
@@ -72,8 +82,8 @@ function registerAvro(ctl, subject, schema) {
 }
 
 /** Starts the web console, and returns the URL that it prints. */
-async function startConsole(flags) {
-  const child = spawn(process.env.WALRUS_TUI, [...flags, "--web", "127.0.0.1:0"], { env, stdio: ["ignore", "pipe", "inherit"] });
+async function startConsole(flags, port = 0) {
+  const child = spawn(process.env.WALRUS_TUI, [...flags, "--web", `127.0.0.1:${port}`], { env, stdio: ["ignore", "pipe", "inherit"] });
   children.push(child);
   for await (const line of readline.createInterface(child.stdout)) {
     return line;
@@ -101,4 +111,6 @@ async function stopAll() {
   fs.rmSync(directory, { recursive: true });
 }
 
-module.exports = { LAPTOP, PAGES, PHONE, open, registerAvro, startBrowser, startConsole, startNode, stopAll, writeFile };
+module.exports = {
+  LAPTOP, PAGES, PHONE, directory, env, freePort, makeCertificates, open, registerAvro, startBrowser, startConsole, startNode, stopAll, writeFile,
+};
