@@ -12,7 +12,7 @@ from stage import UNHEALTHY, Said, Stage, Tools, together
 LINES = ["cluster health", "group list", "topic list", "node list"]
 #: Each screen, and a word that it has if it is not empty.
 SCREENS = {"--screen groups": "classic", "--screen topics": "orders", "--group classic": "orders"}
-REASON = re.compile(r"permission|needs |not allowed|denied|authoriz|support|closed|respond|refus", re.I)
+REASON = re.compile(r"permission|needs |not allowed|denied|authoriz|support|closed|respond|refus|has an error", re.I)
 #: A console watches for this long, and may ask for what it is denied only once.
 DENIED_WATCH_S = 10
 
@@ -29,6 +29,9 @@ def facts(groups: Said, topics: Said) -> tuple[Facts, set[str]]:
         if not said.document.get("missing") and not REASON.search(said.errors):
             complete.add(kind)
         for item in said.document["items"]:
+            # The proxy's error does not say that a topic is internal, so such a topic is then listed.
+            if item[kind].startswith("__"):
+                continue
             figures = item.get("status", item)
             fields = known_of_group(figures) if kind == "group" else known_of_topic(figures)
             known |= {f"{kind} {item[kind]} {field}": figures[field] for field in [kind, *fields]}

@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaException, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
 
 from bench import PATIENCE_S
 
@@ -104,12 +105,13 @@ class Traffic(contextlib.ExitStack):
         """Commits without a member."""
         places = [TopicPartition(topic, partition, offset) for partition, offset in enumerate(offsets)]
 
-        def is_done() -> bool:
-            asked = self.bench.admin.alter_consumer_group_offsets([ConsumerGroupTopicPartitions(group, places)])
-            return not asked[group].exception() and not any(one.error for one in asked[group].result().topic_partitions)
+        def is_done(admin: Any) -> bool:
+            asked = admin.alter_consumer_group_offsets([ConsumerGroupTopicPartitions(group, places)])[group]
+            return not asked.exception() and not any(one.error for one in asked.result().topic_partitions)
 
-        if not is_done():
-            self.bench.until(is_done, f"a commit of {group}")
+        if not is_done(self.bench.admin):
+            # The usual client can keep the coordinator of a broker that was killed.
+            self.bench.until(lambda: is_done(AdminClient(self.bench.settings)), f"a commit of {group}")
 
     def committed(self, group: str) -> list[int]:
         asked = self.bench.admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group)])[group]
