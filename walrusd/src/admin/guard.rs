@@ -155,10 +155,16 @@ impl Guard {
 
     /// Returns when the login of a request has expired, was deleted, or has lost its role.
     async fn login_ended(self, caller: Caller, headers: HeaderMap) {
-        while identify(&self.sources, Tls::Required, &self.remembered, &caller, &headers)
-            .await
-            .is_ok_and(|who| who.role.is_some())
-        {
+        loop {
+            let who =
+                identify(&self.sources, Tls::Required, &self.remembered, &caller, &headers).await;
+            let Ok(Who { role: Some(_), identity, .. }) = who else { return };
+            // A check after the expiry would count as a failed login, although nobody has tried one.
+            if let Some(token) = identity.token()
+                && token.valid <= 2 * STREAM_CHECK
+            {
+                return tokio::time::sleep(token.valid).await;
+            }
             tokio::time::sleep(STREAM_CHECK).await;
         }
     }

@@ -144,6 +144,7 @@ impl Port {
             .map_err(|why| Code::NotLoggedIn.because(why))?;
         if identity != Identity::nobody() {
             attempt.caller.user = Some(identity.principal.to_string());
+            attempt.caller.readable_name = identity.readable_name().map(str::to_owned);
         }
         let bytes = announced_bytes(&head.headers, &body)?;
         let _memory = self.memory.acquire_many(bytes).await;

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::NodeId;
 
-use crate::{group::Missing, kind};
+use crate::{group::Missing, kind, login::with_readable_name};
 
 /// Connections in one page, at most.
 pub const CLIENTS_PAGE_MAX: usize = 1_000;
@@ -51,6 +51,9 @@ pub struct Client {
     /// The user who has logged in, as `User:NAME`; `User:ANONYMOUS` without a login.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
+    /// A name that people know, from the token of the identity provider.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readable_name: Option<String>,
     /// Whether the connection uses TLS; missing for nodes of an earlier version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<bool>,
@@ -89,6 +92,12 @@ impl Client {
     /// Whether one of Walrus' own programs only looks at the cluster through this connection.
     pub fn is_own(&self) -> bool {
         self.software.as_deref() == Some(OWN_SOFTWARE)
+    }
+
+    /// The user for a list: without its type, and with its readable name.
+    pub fn shown_user(&self) -> Option<String> {
+        let user = self.user.as_deref()?.trim_start_matches("User:");
+        Some(with_readable_name(user, self.readable_name.as_deref()))
     }
 }
 

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use walrus_types::{TimestampMs, time::Utc};
 
-use crate::{kind, security::Rule};
+use crate::{in_shell, kind, security::Rule};
 
 /// The ACLs in a [`Whoami`], at most.
 pub const OWN_ACLS_MAX: usize = 500;
@@ -98,6 +98,11 @@ pub struct TokenClaims {
     pub expires_ms: TimestampMs,
 }
 
+/// `User:4711 (alice)`.
+pub fn with_readable_name(user: &str, readable_name: Option<&str>) -> String {
+    readable_name.map_or_else(|| user.to_owned(), |name| format!("{user} ({name})"))
+}
+
 impl Whoami {
     /// The name that people know, else the user.
     pub fn shown_name(&self) -> &str {
@@ -152,7 +157,8 @@ impl TokenClaims {
         facts.push(("login", format!("a token of {}, valid until {expires}", self.issuer)));
         let user_groups = match &self.groups_claim {
             Some(claim) if !self.user_groups.is_empty() => {
-                format!("{}, from the claim {claim}", self.user_groups.join(", "))
+                let names: Vec<_> = self.user_groups.iter().map(|name| in_shell(name)).collect();
+                format!("{}, from the claim {claim}", names.join(", "))
             }
             _ => "none".to_owned(),
         };

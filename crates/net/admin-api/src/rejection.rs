@@ -112,6 +112,9 @@ pub struct Caller {
     /// `User:NAME`; missing without a login.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
+    /// A name that people know, from the token of the identity provider.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub readable_name: Option<String>,
     /// The IP address.
     pub address: String,
 }
@@ -119,7 +122,12 @@ pub struct Caller {
 impl Caller {
     /// A client of which only the address is known.
     pub fn at(address: std::net::IpAddr) -> Self {
-        Self { client: None, user: None, address: address.to_canonical().to_string() }
+        Self {
+            client: None,
+            user: None,
+            readable_name: None,
+            address: address.to_canonical().to_string(),
+        }
     }
 
     /// Whether `name` is its client id, its user or its address.
@@ -127,6 +135,7 @@ impl Caller {
         let is_user = |user: &str| user == name || user.strip_prefix("User:") == Some(name);
         self.client.as_deref() == Some(name)
             || self.user.as_deref().is_some_and(is_user)
+            || self.readable_name.as_deref() == Some(name)
             || self.address == name
     }
 
@@ -140,7 +149,11 @@ impl fmt::Display for Caller {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.client.as_deref().unwrap_or("a client"))?;
         if let Some(user) = &self.user {
-            write!(f, " of {user}")?;
+            write!(
+                f,
+                " of {}",
+                crate::login::with_readable_name(user, self.readable_name.as_deref())
+            )?;
         }
         write!(f, " at {}", self.address)
     }

@@ -184,6 +184,7 @@ pub(crate) mod tests {
             caller: Some(Caller {
                 client: Some(client.to_owned()),
                 user: None,
+                readable_name: None,
                 address: "10.0.0.7".to_owned(),
             }),
             request: "Produce".to_owned(),

@@ -331,7 +331,10 @@ async fn connections(operator: &Operator, look: &Look, name: &str) -> Vec<Client
     let asked =
         serving.map(|entry| others::clients_of(operator, entry.node.node, None, CLIENTS_PAGE_MAX));
     let all = join_all(asked).await.into_iter().flatten().flat_map(|page| page.items);
-    all.filter(|one| one.client_id.as_deref() == Some(name) && !one.is_own()).collect()
+    let is_named = |one: &Client| {
+        [&one.client_id, &one.readable_name].iter().any(|own| own.as_deref() == Some(name))
+    };
+    all.filter(|one| is_named(one) && !one.is_own()).collect()
 }
 
 /// Explains a topic, or its partition `index`. `None` if there is no such one.

@@ -25,7 +25,11 @@ impl Denied<'_> {
     pub(super) fn explain(&self, because: &Because) -> (Refusal, Explanation) {
         let Self { identity, operation, .. } = self;
         let what = self.resource_as_typed();
-        let lacks = format!("{} has no permission to {operation} {what}", identity.author());
+        let lacks = if self.is_of_producer_id() {
+            format!("{} has no permission to write any topic", identity.author())
+        } else {
+            format!("{} has no permission to {operation} {what}", identity.author())
+        };
         let (why, next, message);
         if let Because::Rule(denial) = because {
             why = format!("{lacks}, because of the ACL \"{denial}\"");
@@ -34,16 +38,34 @@ impl Denied<'_> {
                 .to_owned();
             message = why.clone();
         } else {
-            let user = identity.principal.strip_prefix("User:").unwrap_or(&identity.principal);
-            let useful = self.useful_operation();
-            let command =
-                format!("walrusctl acl allow {} {useful} {}", in_shell(user), in_shell(&what));
+            let command = self.command();
             why = format!("{lacks}{}", self.memberships());
             next = format!("if it should have the permission: {command}");
             message = format!("{why}: an administrator can give it with {command}");
         }
         let explanation = Explanation { why: Some(why), next: Some(next), decided_by: &[] };
         (Refusal::new(self.code(), message), explanation)
+    }
+
+    /// The command that would allow it.
+    fn command(&self) -> String {
+        let principal = &self.identity.principal;
+        // Who logs in with user groups usually gets permissions through one of them.
+        let has_user_groups = !self.identity.user_groups().names().is_empty();
+        let user = principal.strip_prefix("User:").unwrap_or(principal);
+        let who =
+            if has_user_groups { "Group:NAME".to_owned() } else { in_shell(user).to_string() };
+        if self.is_of_producer_id() {
+            return format!("walrusctl acl allow {who} write topic:NAME");
+        }
+        let what = self.resource_as_typed();
+        format!("walrusctl acl allow {who} {} {}", self.useful_operation(), in_shell(&what))
+    }
+
+    /// A producer asks for its id before it names a topic. The permission on the cluster would only
+    /// take it to the next denial, whereas that for any topic is enough.
+    pub(super) fn is_of_producer_id(&self) -> bool {
+        self.operation == Operation::IdempotentWrite
     }
 
     /// The user groups that the client had, because the usual cause is that one is missing.

@@ -16,7 +16,9 @@ use parking_lot::Mutex;
 use tracing::warn;
 use walrus_broker::clock::Clock;
 use walrus_config::{Config, Rules};
-use walrus_security::{CLUSTER, Operation, Requester, ResourceType, Rights, Security, user};
+use walrus_security::{
+    Because, CLUSTER, Operation, Requester, ResourceType, Rights, Security, WILDCARD,
+};
 use walrus_wire::{Api, kafka_protocol::error::ResponseError};
 
 use self::denied::Denied;
@@ -359,6 +361,11 @@ impl Checked {
             return Ok(());
         }
         let denial = Denied { identity, api: *api, operation, resource, name };
+        let of_all_topics = || {
+            self.rights.decide(self.requester(), Operation::Write, (ResourceType::Topic, WILDCARD))
+        };
+        let is_unexplained = denial.is_of_producer_id() && decision.because == Because::NoRule;
+        let decision = if is_unexplained { of_all_topics() } else { decision };
         let (refusal, explanation) = denial.explain(&decision.because);
         let mut denied = self.denied.lock();
         if denied.len() < DENIED_MAX {
@@ -366,11 +373,6 @@ impl Checked {
         }
         Err(refusal)
     }
-}
-
-/// The principal of a client that has not logged in.
-pub(crate) fn anonymous() -> Arc<str> {
-    user("ANONYMOUS").into()
 }
 
 #[cfg(test)]

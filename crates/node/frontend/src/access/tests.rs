@@ -1,6 +1,6 @@
 use std::net::Ipv4Addr;
 
-use walrus_security::{Change, PatternType, Permission, Rule, WILDCARD};
+use walrus_security::{Change, PatternType, Permission, Rule, user};
 
 use super::*;
 

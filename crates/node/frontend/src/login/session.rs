@@ -6,13 +6,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use walrus_admin_api::login::with_readable_name;
 use walrus_config::{Login, Logins, SecurityConfig};
 use walrus_login::{Mechanism, oauth::Bearer};
 use walrus_security::{PrincipalRules, Requester, Role, Security, UserGroups, user};
 use walrus_tls::{Certificate, folder};
 
 use super::exchange::{Exchange, LoginError, Proof};
-use crate::access::anonymous;
 
 /// A login is accepted again after this time, so that it cannot keep the node busy.
 const AGAIN_AFTER: Duration = Duration::from_secs(1);
@@ -48,8 +48,9 @@ impl Identity {
         Self { token: Some(bearer), ..user }
     }
 
+    /// A client that has not logged in.
     pub fn nobody() -> Self {
-        Self { principal: anonymous(), role: None, has_password: false, token: None }
+        Self::of_user("ANONYMOUS")
     }
 
     /// The owner of a certificate. `None` if it has no role and no rule matches its name.
@@ -94,12 +95,14 @@ impl Identity {
         Requester { principal: &self.principal, user_groups: self.user_groups(), host }
     }
 
-    /// The principal for the journal. Where a provider makes it an id, a readable name follows it.
+    /// A name that people know, where a provider makes the principal an id. It decides nothing.
+    pub fn readable_name(&self) -> Option<&str> {
+        self.token.as_ref()?.readable_name.as_deref()
+    }
+
+    /// The user as the journal and messages name it.
     pub fn author(&self) -> String {
-        match self.token.as_ref().and_then(|token| token.readable_name.as_ref()) {
-            Some(name) => format!("{} ({name})", self.principal),
-            None => self.principal.to_string(),
-        }
+        with_readable_name(&self.principal, self.readable_name())
     }
 
     /// Whether no rule applies.

@@ -36,7 +36,7 @@ use super::{
     observation::Observation,
     tally::{Tallies, Tally},
 };
-use crate::{access::anonymous, deleted_topics::Requester, login::Identity};
+use crate::{deleted_topics::Requester, login::Identity};
 
 /// [`Connection::last`] before the first request.
 const NOTHING: i32 = -1;
@@ -391,10 +391,6 @@ impl Connection {
         self.login.lock().clone()
     }
 
-    fn user(&self) -> Option<String> {
-        self.login.lock().as_ref().map(|identity| identity.principal.to_string())
-    }
-
     /// Counts a finished request, including those without a response.
     pub fn count_finished(&self) {
         self.answered.fetch_add(1, Relaxed);
@@ -412,13 +408,15 @@ impl Connection {
         let requests = self.requests.load(Relaxed);
         let last = self.last.load(Relaxed);
         let software = self.software.get();
+        let identity = self.identity().unwrap_or_else(Identity::nobody);
         Client {
             node,
             connection: self.number,
             address: SocketAddr::new(self.address.ip().to_canonical(), self.address.port())
                 .to_string(),
             client_id: self.client_id.get().map(ToString::to_string),
-            user: Some(self.user().unwrap_or_else(|| anonymous().to_string())),
+            user: Some(identity.principal.to_string()),
+            readable_name: identity.readable_name().map(str::to_owned),
             tls: Some(self.is_encrypted),
             software: software.map(|(name, _)| name.to_string()),
             software_version: software.map(|(_, version)| version.to_string()),
@@ -467,16 +465,18 @@ impl Connection {
 
     /// Who this is, for the ledger of rejections.
     pub fn caller(&self) -> Caller {
+        let identity = self.identity();
         Caller {
             client: self.client_id().map(str::to_owned),
-            user: self.user(),
+            user: identity.as_ref().map(|identity| identity.principal.to_string()),
+            readable_name: identity.as_ref().and_then(Identity::readable_name).map(str::to_owned),
             ..Caller::at(self.address.ip())
         }
     }
 
     /// Who this is, for the timeline.
     pub(crate) fn client_key(&self) -> ClientKey {
-        let Caller { client, user, address } = self.caller();
+        let Caller { client, user, address, .. } = self.caller();
         ClientKey { client_id: client.unwrap_or_default(), address, user, library: self.software() }
     }
 

@@ -7,6 +7,7 @@ use std::{
 
 use walrus_admin_api::{
     finding::count,
+    login::with_readable_name,
     topic::listed,
     usage::{ClientUsage, size},
 };
@@ -26,6 +27,7 @@ use super::survey::Survey;
 struct Client<'a> {
     id: &'a str,
     principal: &'a str,
+    readable_name: Option<&'a str>,
     user_groups: &'a UserGroups,
     host: IpAddr,
 }
@@ -77,7 +79,8 @@ fn connected(survey: &Survey) -> Clients<'_> {
         let id = connection.client_id.as_deref().unwrap_or_default();
         let of_token = survey.user_groups.get(&(connection.node, connection.connection));
         let user_groups = of_token.map_or(UserGroups::NONE, |user_groups| user_groups);
-        let client = Client { id, principal, user_groups, host: address.ip() };
+        let readable_name = connection.readable_name.as_deref();
+        let client = Client { id, principal, readable_name, user_groups, host: address.ip() };
         clients.entry(client).or_default().insert(connection.node);
     }
     clients
@@ -148,7 +151,7 @@ fn denials(
     });
     let accesses = accesses(survey);
     let mut denied = Vec::new();
-    for &Client { id, principal, user_groups, host } in clients.keys() {
+    for &Client { id, principal, readable_name, user_groups, host } in clients.keys() {
         if login::is_administrator(after.security(), principal) {
             continue;
         }
@@ -158,8 +161,9 @@ fn denials(
             let [was_allowed, is_allowed] = [&old_rights, &new_rights]
                 .map(|rights| rights.decide(who, *operation, (*resource, name)).allowed);
             if was_allowed && !is_allowed {
+                let user = with_readable_name(principal, readable_name);
                 denied.push(format!(
-                    "{id} of {principal} at {host} may no longer {operation} {resource} {name}"
+                    "{id} of {user} at {host} may no longer {operation} {resource} {name}"
                 ));
                 // One example for each client is enough.
                 break;

@@ -11,9 +11,9 @@ use walrus_wire::kafka_protocol::{
 };
 
 use crate::{
-    access::anonymous,
     api::Head,
     codes::Refusal,
+    login::Identity,
     net::{client::Client, replies::Reply},
 };
 
@@ -25,7 +25,7 @@ const NO_TIME: i64 = -1;
 
 /// Kafka rejects a client that has not logged in before it looks whether tokens are enabled.
 fn refusal(client: &Client) -> Refusal {
-    let code = if client.session.identity().principal == anonymous() {
+    let code = if client.session.identity().principal == Identity::nobody().principal {
         ResponseError::DelegationTokenRequestNotAllowed
     } else {
         ResponseError::DelegationTokenAuthDisabled
