@@ -118,7 +118,7 @@ fn row(client: &Connected) -> Vec<String> {
         client.client_id.clone().unwrap_or_default(),
         software.join(" "),
         client.address.clone(),
-        client.user.as_deref().map_or("", |user| user.trim_start_matches("User:")).to_owned(),
+        client.shown_user().unwrap_or_default(),
         client.tls.map_or("", |tls| if tls { "yes" } else { "no" }).to_owned(),
         age(client.for_ms),
         client.mostly.map_or_else(String::new, |mostly| mostly.word().to_owned()),

@@ -42,6 +42,7 @@ pub(crate) mod playbook_run;
 mod playbook_runs;
 #[cfg(target_os = "linux")]
 mod playbook_sim;
+mod principals;
 mod produce;
 mod produce_one;
 mod quarantine;

@@ -3,7 +3,8 @@
 use walrus_admin_api::{
     escape,
     finding::count,
-    rejection::{Class, Rejection, RejectionList},
+    login::with_readable_name,
+    rejection::{Caller, Class, Rejection, RejectionList},
 };
 use walrus_admin_client::Client;
 
@@ -53,7 +54,10 @@ fn table(list: &RejectionList) -> Table {
 
 fn row(rejection: &Rejection) -> Vec<String> {
     let (client, user, address) = match rejection.caller.clone() {
-        Some(caller) => (caller.client, caller.user, caller.address),
+        Some(Caller { client, user, readable_name, address }) => {
+            let user = user.as_deref().map(|user| user.trim_start_matches("User:"));
+            (client, user.map(|user| with_readable_name(user, readable_name.as_deref())), address)
+        }
         None => (Some("(other clients)".to_owned()), None, String::new()),
     };
     vec![
@@ -62,7 +66,7 @@ fn row(rejection: &Rejection) -> Vec<String> {
         rejection.count.to_string(),
         rejection.node.to_string(),
         client.unwrap_or_default(),
-        user.as_deref().map_or("", |user| user.trim_start_matches("User:")).to_owned(),
+        user.unwrap_or_default(),
         address,
         rejection.request.clone(),
         rejection.resource.as_ref().map(ToString::to_string).unwrap_or_default(),

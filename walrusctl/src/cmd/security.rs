@@ -7,6 +7,7 @@ use walrus_admin_api::{
     edit::Edit,
     escape,
     finding::count,
+    in_shell,
     plan::Danger,
     preview::Preview,
     printable,
@@ -20,8 +21,7 @@ use walrus_admin_api::{
 use walrus_admin_client::Client;
 use walrus_kafka_client::ResponseError;
 
-use super::edit;
-use super::one::keep_one;
+use super::{edit, one::keep_one, principals};
 use crate::{
     cli::{self, Consent, Role, RoleOrNone, Who},
     consent::{NoDocument, Prompt, Proposal},
@@ -66,16 +66,16 @@ pub(super) async fn user(
                 RoleOrNone::Admin => "admin",
                 RoleOrNone::None => "none",
             };
-            // As a user's name, `group:sales` would give the role to nobody.
-            if name.to_lowercase().starts_with("group:") && !acl::is_user_group(&name) {
-                console.note(format_args!("warning: {name} is a user; a user group is Group:NAME"));
-            }
             let preview = Preview::new(Danger::Moderate, format!("give {name} the role {role}"));
+            let preview = principals::with_role_effects(client, &name, role, preview).await;
             let path = format!("/v1/users/{}", escape(&name));
             let request = UserRequest { password: None, role: Some(role.to_owned()) };
             let send = async || put::<User>(client, &path, &request).await;
             let proposal = unasked(client, &consent, preview);
             let Some(user) = proposal.carry_out(console, send).await? else { return Ok(()) };
+            if user.mechanisms.is_empty() && user.role.is_some() {
+                principals::note_likely_mistake(client, console, &name).await;
+            }
             console.show(&user, |user| users(std::slice::from_ref(user)).to_string())
         }
         cli::User::Delete { name, consent } => delete_user(client, console, &name, &consent).await,
@@ -156,12 +156,17 @@ async fn delete_user(
             return Err(failure.next("walrusctl user list"));
         }
     }
-    let preview = Preview::new(Danger::Severe, format!("delete user {name}"))
-        .effect("its connections end, and its ACLs stay");
+    let preview = Preview::new(Danger::Severe, format!("delete user {name}"));
+    let (preview, question) = if acl::is_user_group(name) {
+        let preview = principals::with_role_effects(client, name, "none", preview).await;
+        (preview.effect("its ACLs stay"), format!("Take the role from {name}?"))
+    } else {
+        let question = format!("Delete {name} and end its connections?");
+        (preview.effect("its connections end, and its ACLs stay"), question)
+    };
     let path = format!("/v1/users/{}/delete", escape(name));
     let send = async || client.send::<User>(&path, &DeleteRequest {}).await.map_err(Failure::from);
-    let proposal = Proposal::new(consent, Journal::Automatic(client), preview)
-        .question(format!("Delete {name} and end its connections?"));
+    let proposal = Proposal::new(consent, Journal::Automatic(client), preview).question(question);
     let Some(user) = proposal.carry_out(console, send).await? else { return Ok(()) };
     console.show(&user, |user| format!("{} is deleted\n", user.user))
 }
@@ -247,9 +252,9 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
         cli::Acl::Allow(who) => {
             let hint = needs_group(&who);
             change(client, console, rules(&who, "allow")?, vec![], &who.consent).await?;
-            note_unknown(client, console, &who.user).await;
+            principals::note_unknown(client, console, &who.user).await;
             if hint {
-                let user = &who.user;
+                let user = in_shell(&who.user);
                 console.note(format_args!(
                     "to read with a consumer group it also needs: walrusctl acl allow {user} read \
                      group:NAME"
@@ -259,7 +264,7 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
         }
         cli::Acl::Deny(who) => {
             change(client, console, rules(&who, "deny")?, vec![], &who.consent).await?;
-            note_unknown(client, console, &who.user).await;
+            principals::note_unknown(client, console, &who.user).await;
             Ok(())
         }
         cli::Acl::Remove { who, deny } => {
@@ -291,7 +296,8 @@ pub(super) async fn acl(verb: cli::Acl, client: &Client, console: &Console) -> R
         }
         cli::Acl::Test { user, operation, resource: given, member_of, host } => {
             let (resource, name, _pattern) = acl::resource(&given).map_err(Failure::usage)?;
-            let next = format!("walrusctl acl allow {user} {operation} {given}");
+            let next =
+                format!("walrusctl acl allow {} {operation} {}", in_shell(&user), in_shell(&given));
             let principal = principal(&user).map_err(Failure::usage)?;
             let host = host.map(|host| host.to_string());
             let bare = |name: &String| name.strip_prefix("Group:").unwrap_or(name).to_owned();
@@ -342,22 +348,6 @@ fn warn_of_doubts(console: &Console, rules: &[Rule]) {
     let doubts = rules.iter().filter_map(|rule| acl::doubt_about(&rule.principal));
     for doubt in doubts.collect::<BTreeSet<_>>() {
         console.note(format_args!("warning: {}", printable(&doubt)));
-    }
-}
-
-/// A mistyped name would look like success.
-async fn note_unknown(client: &Client, console: &Console, user: &str) {
-    // Names of certificates and user groups are in no list.
-    if user.contains(['=', '*']) || acl::is_user_group(user) {
-        return;
-    }
-    let name = user.strip_prefix("User:").unwrap_or(user);
-    // Without the permission to see users there is no note.
-    let Ok(all) = client.get::<UserList>("/v1/users").await else { return };
-    if !all.items.iter().any(|known| known.user == name) {
-        console.note(format_args!(
-            "there is no user {name} with a password yet: walrusctl user create {name}"
-        ));
     }
 }
 
