@@ -201,13 +201,14 @@ for (const where of ["with TLS of its own", "behind a proxy, under a path"]) {
 
     const topic = `made-${where.length}`;
     await paul.goto(`${url}/plan?command=topic+create+${topic}`);
-    await paul.locator("main form button.primary").click();
-    await shows(paul, "has no permission to create");
+    await paul.getByRole("button", { name: "Show the plan" }).click();
+    assert.match(await paul.getByRole("alert").first().innerText(), /paul.*permission/);
     assert.doesNotMatch(node.ctl("topic list"), new RegExp(topic));
     const olga = await visit(t, "olga", `${url}/topics`);
     await shows(olga, "payments");
     await olga.goto(`${url}/plan?command=topic+create+${topic}`);
-    await olga.locator("main form button.primary").click();
+    await olga.getByRole("button", { name: "Show the plan" }).click();
+    await olga.getByRole("button", { name: "Carry out" }).click();
     await olga.goto(`${url}/journal`);
     await shows(olga, "User:id-of-olga (olga)");
 
@@ -231,7 +232,8 @@ test("visitors share what all viewers may see, and neither records nor settings"
 
   const eve = await visit(t, "eve", `${url}/topics`);
   await shows(eve, "/sales, from the claim groups");
-  assert.equal((await eve.goto(`${url}/topics`)).status(), 401);
+  assert.equal((await eve.reload()).status(), 401);
+  assert.equal(eve.url(), `${url}/topics`);
 });
 
 test("a page outlives its token, and ends when its user leaves the user group", async (t) => {
@@ -242,6 +244,7 @@ test("a page outlives its token, and ends when its user leaves the user group", 
   await sleep(2 * SHORT_SECONDS * 1000);
   node.ctl("topic create later");
   await shows(paul, "later");
+  assert.doesNotMatch(fs.readFileSync(`${programs.directory}/node.log`, "utf8"), /the token has expired/);
   await provider.set({ users: { ...USERS, paul: [] } });
   await paul.getByLabel("Password").waitFor();
 });

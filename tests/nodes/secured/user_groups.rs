@@ -178,7 +178,9 @@ fn whoami_and_why_explain_a_denial_with_the_user_groups_of_the_token() -> Result
         ("tim", &["/eng/payments", "temps"][..], "deny Group:temps to write"),
         ("eve", &["/sales/payments"], "neither have its user groups (/sales/payments)"),
     ] {
-        with_token(&secured, &member(user, groups))?.is_denied(&produce, "x\n", "")?;
+        let claims =
+            json!({"sub": format!("id-{user}"), "preferred_username": user, "groups": groups});
+        with_token(&secured, &jwt(1, 600, &claims))?.is_denied(&produce, "x\n", "")?;
         secured.admin.until_prints(&format!("why {user}"), cause)?;
     }
     let misplaced = jwt(1, 600, &json!({"sub": "rob", "realm_access": {"roles": ["a"]}}));

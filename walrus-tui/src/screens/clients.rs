@@ -208,7 +208,7 @@ fn connection(app: &App, client: &Client) -> Vec<Cell> {
         name.unwrap_or_else(|| Cell::dim("-")),
         software.into(),
         Cell::dim(&client.address),
-        client.user.as_deref().map(|user| user.trim_start_matches("User:").to_owned()).into(),
+        client.shown_user().into(),
         match client.throttled_by() {
             Some(_) => Cell::state(Level::Warn, "quota"),
             None => client.mostly.map(|mostly| mostly.word().to_owned()).into(),

@@ -10,8 +10,8 @@ use super::{
     address::Address,
     cookies::Cookie,
     gate::Gate,
-    html::login::{self, LoginPage},
     http::{Fields, Request, Response},
+    login_page::{self, LoginPage},
     logins::{LoginError, Logins},
     sso::SingleSignOn,
     visitor::Visitor,
@@ -45,7 +45,7 @@ impl Arrival<'_> {
         let back = address.cloned().unwrap_or_else(|| Address::back(request.fields.text("back")));
         match (&request.method, request.path.as_str()) {
             (&Method::POST, "/login") => return Err(self.with_password(&back)),
-            (&Method::GET, login::AT_PROVIDER) => {
+            (&Method::GET, login_page::AT_PROVIDER) => {
                 return Err(self.to_provider(&back).unwrap_or_else(|why| self.failed(&back, &why)));
             }
             (&Method::GET, CALLBACK) => return Err(self.back_from_provider()),
@@ -78,13 +78,7 @@ impl Arrival<'_> {
     /// and only the browser that has begun one can finish it.
     fn to_provider(&self, back: &Address) -> Result<Response, LoginError> {
         let login = self.entrance.sso.provider()?.begin_in_browser(&self.callback_url())?;
-        let pending = |back: &str| {
-            let mut fields = form_urlencoded::Serializer::new(String::new());
-            fields
-                .append_pair("verifier", login.verifier.expose())
-                .append_pair("back", back)
-                .finish()
-        };
+        let pending = |back: &str| pending_login(login.verifier.expose(), back);
         let choices = [back.to_string(), back.path()].map(|back| pending(&back));
         let fitting = choices.into_iter().find(|value| value.len() <= PENDING_BYTES_MAX);
         let value = fitting.unwrap_or_else(|| pending("/"));
@@ -101,6 +95,11 @@ impl Arrival<'_> {
             return self.failed(&Address::back("/"), &LoginError::NotBegun);
         };
         let pending = Fields::parse(value.as_bytes());
+        let back = Address::back(pending.text("back"));
+        // The page of a failed login was reloaded, and its code is spent.
+        if pending.given("verifier").is_none() {
+            return Response::redirect(back).with("set-cookie", cookie.remove());
+        }
         let redeem = || {
             let Some(code) = fields.given("code") else {
                 let reasons = ["error", "error_description"].map(|name| fields.given(name));
@@ -113,8 +112,11 @@ impl Arrival<'_> {
             Ok(Tokens::in_memory(provider, tokens))
         };
         let session = self.entrance.logins.with_tokens(state, *from, redeem);
-        let response = self.finished(&Address::back(pending.text("back")), session);
-        response.with("set-cookie", cookie.remove())
+        let afterwards = match session {
+            Ok(_) => cookie.remove(),
+            Err(_) => cookie.set_for(&pending_login("", pending.text("back")), LOGIN_MAX),
+        };
+        self.finished(&back, session).with("set-cookie", afterwards)
     }
 
     fn callback_url(&self) -> String {
@@ -165,6 +167,12 @@ impl Arrival<'_> {
                 _ => None,
             },
         };
-        Response::html(status, login::page(&page))
+        Response::html(status, login_page::page(&page))
     }
+}
+
+/// The value of the cookie of a login that was begun.
+fn pending_login(verifier: &str, back: &str) -> String {
+    let mut fields = form_urlencoded::Serializer::new(String::new());
+    fields.append_pair("verifier", verifier).append_pair("back", back).finish()
 }

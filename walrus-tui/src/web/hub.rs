@@ -280,8 +280,7 @@ fn load(cluster: &Cluster, at: TimestampMs) -> Result<Tape, String> {
 fn may_change_logins(update: &Update) -> bool {
     match update {
         Update::Events(Some(events)) => events.iter().any(|event| event.kind == EventKind::User),
-        // The node sends no events, or none is reached.
-        Update::Events(None) | Update::Lost { .. } => true,
+        Update::Lost { .. } => true,
         _ => false,
     }
 }
@@ -300,7 +299,8 @@ fn receive(hub: &Weak<Hub>, updates: &Receiver<Update>) {
         {
             watch.newest = Some((update.clone(), now));
         }
-        state.doubts += u64::from(may_change_logins(&update));
+        // A node that is polled sends no events.
+        state.doubts += u64::from(may_change_logins(&update) || !state.model.tells_events);
         state.model.hear(update.clone(), now, &[]);
         state.watches.retain(|watch| !watch.is_idle());
         hub.request(&state);

@@ -62,6 +62,16 @@ pub(super) enum LoginError {
     NotBegun,
 }
 
+impl LoginError {
+    /// Other failures must not lock out the colleagues who share the address.
+    const fn may_be_a_guess(&self) -> bool {
+        !matches!(
+            self,
+            Self::Unchecked(_) | Self::NoRole(_) | Self::Provider(SsoError::Unreachable { .. })
+        )
+    }
+}
+
 pub(super) struct Logins {
     /// Without a login.
     cluster: Cluster,
@@ -207,10 +217,7 @@ impl Logins {
                 self.attempts.lock().succeeded(from, name);
                 self.begin(accepted, login)
             }
-            Err(
-                why @ (LoginError::Unchecked(_)
-                | LoginError::Provider(SsoError::Unreachable { .. })),
-            ) => {
+            Err(why) if !why.may_be_a_guess() => {
                 self.attempts.lock().take_back(from, name);
                 Err(why)
             }

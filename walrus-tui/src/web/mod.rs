@@ -21,6 +21,7 @@ mod gate;
 mod html;
 mod http;
 mod hub;
+mod login_page;
 mod logins;
 mod pages;
 mod prefix;

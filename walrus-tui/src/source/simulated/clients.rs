@@ -53,6 +53,7 @@ impl Simulated {
         let caller = Caller {
             client: Some("billing-1".to_owned()),
             user: Some("User:billing".to_owned()),
+            readable_name: None,
             address: "10.0.4.12".to_owned(),
         };
         let rejection = Rejection {
@@ -94,6 +95,7 @@ impl Simulated {
             client_id: said(name),
             software: said(software),
             software_version: said(version),
+            readable_name: None,
             protocol: if last == "text" { Protocol::Text } else { Protocol::Kafka },
             for_ms,
             requests: life.traffic.requests * (share + 1) / 100,

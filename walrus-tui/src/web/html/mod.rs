@@ -7,7 +7,6 @@ mod cell;
 mod chart;
 pub(super) mod fields;
 pub(super) mod forms;
-pub(super) mod login;
 mod panel;
 mod pictures;
 mod ranges;
@@ -59,7 +58,7 @@ impl<'a> Frame<'a> {
     }
 }
 
-fn document(title: &str, body: &Markup) -> Markup {
+pub(super) fn document(title: &str, body: &Markup) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {

@@ -3,24 +3,23 @@
 use maud::{Markup, html};
 use walrus_admin_api::{login::Whoami, printable};
 
-use super::document;
-use crate::web::{address::Address, http::url};
+use super::{address::Address, html::document, http::url};
 
 /// The path that begins a login at the identity provider.
-pub(in crate::web) const AT_PROVIDER: &str = "/login/provider";
+pub(super) const AT_PROVIDER: &str = "/login/provider";
 
-pub(in crate::web) struct LoginPage<'a> {
+pub(super) struct LoginPage<'a> {
     /// The page that the visitor has asked for.
-    pub(in crate::web) back: &'a Address,
-    pub(in crate::web) user: &'a str,
-    pub(in crate::web) has_provider: bool,
-    pub(in crate::web) failure: Option<String>,
-    pub(in crate::web) advice: Option<String>,
+    pub(super) back: &'a Address,
+    pub(super) user: &'a str,
+    pub(super) has_provider: bool,
+    pub(super) failure: Option<String>,
+    pub(super) advice: Option<String>,
     /// A user who has logged in, but has no role.
-    pub(in crate::web) whoami: Option<&'a Whoami>,
+    pub(super) whoami: Option<&'a Whoami>,
 }
 
-pub(in crate::web) fn page(page: &LoginPage<'_>) -> Markup {
+pub(super) fn page(page: &LoginPage<'_>) -> Markup {
     let LoginPage { back, user, has_provider, failure, advice, whoami } = page;
     let body = html! {
         main.alone {
