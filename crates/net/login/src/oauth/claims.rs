@@ -35,6 +35,10 @@ pub(super) fn readable_name(claims: &Value, user: &str) -> Option<String> {
 /// # Errors
 /// The groups are not all known. Going on without them would skip their denials.
 pub(super) fn user_groups(claims: &Value, claim: &str) -> Result<Option<UserGroups>, TokenError> {
+    // A person gets an ID token with each login, and the provider may leave the groups out of it.
+    if claims["typ"] == "ID" || claims["token_use"] == "id" {
+        return Err(TokenError::IdToken);
+    }
     let listed = match find(claims, claim) {
         Some(Value::Array(listed)) => listed.as_slice(),
         Some(one) => std::slice::from_ref(one),

@@ -49,6 +49,8 @@ pub enum TokenError {
          many: let it send only the groups that are assigned to the application"
     )]
     GroupsLeftOut,
+    #[error("this is an ID token, which may lack the user groups: send the access token")]
+    IdToken,
     #[error("the claim {claim} (oauth.groups-claim) is neither a text nor a list of texts")]
     GroupsMalformed { claim: String },
     #[error("the client names another user than its token")]

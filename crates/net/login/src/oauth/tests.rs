@@ -81,6 +81,7 @@ fn user_groups_are_read_exactly_and_a_token_with_unknown_groups_is_rejected() {
         (json!({"groups": ["a", 7]}), "groups", malformed()),
         (json!({"groups": {"a": true}}), "groups", malformed()),
         (json!({"_claim_names": {"groups": "src1"}}), "groups", Err(GroupsLeftOut)),
+        (json!({"typ": "ID"}), "groups", Err(IdToken)),
         (json!({"hasgroups": true}), "groups", Err(GroupsLeftOut)),
         (json!({"_claim_names": {"groups": "src1"}, "roles": ["a"]}), "roles", Ok(Some("a"))),
         (json!({"groups": vec!["a"; 2_001]}), "groups", Err(TooManyGroups)),
