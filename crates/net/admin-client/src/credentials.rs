@@ -32,7 +32,7 @@ pub enum CredentialsError {
     Half,
     #[error("a user needs a password-file, and the other way round")]
     NoPassword,
-    #[error("{0}; next: walrusctl login")]
+    #[error(transparent)]
     Stored(#[from] SsoError),
 }
 

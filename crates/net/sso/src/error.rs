@@ -21,6 +21,10 @@ pub enum SsoError {
     Opaque,
     #[error("cannot use the stored login {}: {why}", path.display())]
     File { path: PathBuf, why: String },
+    #[error("the stored login {} is damaged", path.display())]
+    Damaged { path: PathBuf },
+    #[error("other users of this machine can read the stored login {}", path.display())]
+    Exposed { path: PathBuf },
     #[error("another program is renewing the login, and has not released {}", path.display())]
     Locked { path: PathBuf },
 }
@@ -36,7 +40,14 @@ impl From<SsoError> for ApiError {
                 Code::Unavailable,
                 "continue or end any walrusctl or walrus-tui that is stopped, and try again",
             ),
-            SsoError::Ended(_) | SsoError::File { .. } => (Code::NotLoggedIn, "walrusctl login"),
+            SsoError::Ended(_) | SsoError::Damaged { .. } => (Code::NotLoggedIn, "walrusctl login"),
+            SsoError::Exposed { .. } => {
+                (Code::NotLoggedIn, "walrusctl logout, then walrusctl login")
+            }
+            SsoError::File { .. } => (
+                Code::NotLoggedIn,
+                "make its directory writable, or set XDG_STATE_HOME to another and log in again",
+            ),
             SsoError::Rejected(_) | SsoError::Unfit(_) => (
                 Code::NotLoggedIn,
                 "if you should have access, an administrator has to compare the nodes' oauth \

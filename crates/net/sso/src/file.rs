@@ -56,36 +56,53 @@ impl LoginFile {
         self.replace(self.prepare(&locked)?, &Stored { provider, tokens })
     }
 
-    /// Removes the login, and returns it if there was one that can be read.
+    /// Finds out before a login whether it could be stored.
     ///
     /// # Errors
-    /// The file cannot be removed.
+    /// It could not.
+    pub fn check_writable(&self) -> Result<(), SsoError> {
+        self.prepare(&self.lock()?).map(drop)
+    }
+
+    /// Removes the login, and returns it if there was one. One that others can read is returned too,
+    /// because it needs a revocation most.
+    ///
+    /// # Errors
+    /// The file cannot be removed. Or it is removed, and was damaged.
     pub fn remove(&self) -> Result<Option<(Provider, Tokens)>, SsoError> {
         let _locked = self.lock()?;
-        let stored = self.read().ok().flatten();
-        match fs::remove_file(&self.0) {
-            Err(why) if why.kind() != ErrorKind::NotFound => Err(self.error(why)),
-            _ => Ok(stored.map(|Stored { provider, tokens }| (provider, tokens))),
-        }
+        let Some(file) = self.open()? else { return Ok(None) };
+        let stored = self.parse(file);
+        fs::remove_file(&self.0).map_err(|why| self.error(why))?;
+        stored.map(|Stored { provider, tokens }| Some((provider, tokens)))
     }
 
     /// This needs no lock, because the file is only ever replaced as a whole.
     pub(crate) fn read(&self) -> Result<Option<Stored>, SsoError> {
-        let file = match File::open(&self.0) {
-            Ok(file) => file,
-            Err(why) if matches!(why.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
-                return Ok(None);
-            }
-            Err(why) => return Err(self.error(why)),
-        };
+        let Some(file) = self.open()? else { return Ok(None) };
         let mode = file.metadata().map_err(|why| self.error(why))?.permissions().mode();
         if mode & 0o077 != 0 {
-            return Err(self.error("other users of this machine can read it"));
+            return Err(SsoError::Exposed { path: self.0.clone() });
         }
+        self.parse(file).map(Some)
+    }
+
+    fn open(&self) -> Result<Option<File>, SsoError> {
+        match File::open(&self.0) {
+            Ok(file) => Ok(Some(file)),
+            Err(why) if matches!(why.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+                Ok(None)
+            }
+            Err(why) => Err(self.error(why)),
+        }
+    }
+
+    fn parse(&self, file: File) -> Result<Stored, SsoError> {
         let mut bytes = Vec::new();
         file.take(FILE_BYTES_MAX).read_to_end(&mut bytes).map_err(|why| self.error(why))?;
         // The parser's error may quote a token.
-        serde_json::from_slice(&bytes).map(Some).map_err(|_damaged| self.error("it is damaged"))
+        serde_json::from_slice(&bytes)
+            .map_err(|_quoting| SsoError::Damaged { path: self.0.clone() })
     }
 
     /// Makes the file for [`LoginFile::replace`]. A renewal does this before its request, so that it

@@ -111,10 +111,6 @@ impl Provider {
         Self { client_secret, ..self }
     }
 
-    pub fn issuer(&self) -> &str {
-        &self.offer.issuer
-    }
-
     /// Begins a login in a browser, which then returns to `redirect`. This sends no request.
     ///
     /// # Errors

@@ -11,7 +11,7 @@ use walrus_admin_api::{
     printable,
 };
 use walrus_admin_client::{Client, Credentials, context::Chosen, login_file};
-use walrus_sso::{LoginFile, Provider, Session, Tokens};
+use walrus_sso::{LoginFile, Provider, Session, SsoError, Tokens};
 
 use super::{observed, whoami};
 use crate::{
@@ -70,6 +70,7 @@ fn log_in(how: Login, ports: &Ports, file: &LoginFile, console: &Console) -> Res
             .next("use a password or a certificate, or ask an administrator to set it"));
     };
     let provider = Provider::discover(offer)?;
+    file.check_writable()?;
     let tokens = if how.device {
         with_device_code(&provider, console)?
     } else {
@@ -111,14 +112,18 @@ fn with_device_code(provider: &Provider, console: &Console) -> Result<Tokens, Fa
 }
 
 fn log_out(file: &LoginFile, console: &Console) -> Result<(), Failure> {
-    let Some((provider, tokens)) = file.remove()? else {
-        let done = LoggedOut { was_logged_in: false };
-        return console.show(&done, |_| "you were not logged in\n".to_owned());
+    let not_revoked = |why: SsoError| {
+        Failure::new(Exit::Failed, "the tokens are removed from this machine, but not revoked", why)
+            .next("end the session in your account at the identity provider")
     };
-    if let Err(why) = provider.revoke(&tokens) {
-        let what = "the tokens are removed from this machine, but not revoked";
-        let next = format!("end the session in your account at {}", provider.issuer());
-        return Err(Failure::new(Exit::Failed, what, why).next(next));
+    match file.remove() {
+        Ok(Some((provider, tokens))) => provider.revoke(&tokens).map_err(not_revoked)?,
+        Ok(None) => {
+            let done = LoggedOut { was_logged_in: false };
+            return console.show(&done, |_| "you were not logged in\n".to_owned());
+        }
+        Err(why @ SsoError::Damaged { .. }) => return Err(not_revoked(why)),
+        Err(why) => return Err(why.into()),
     }
     console.show(&LoggedOut { was_logged_in: true }, |_| "you are logged out\n".to_owned())
 }
