@@ -1,6 +1,6 @@
 //! `walrusctl event`.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::json;
 use walrus_admin_api::{
@@ -103,37 +103,45 @@ pub(super) async fn watch(
 ) -> Result<(), Failure> {
     let mut after = which.after;
     let mut repeats = Repeats::default();
-    let mut heard = false;
-    loop {
-        let mut first: Option<ClientError> = None;
-        for endpoint in client.endpoints() {
-            let at = client.port(endpoint);
-            let query = "kinds=event&every_ms=250";
-            let begun = Following::begin(at, query, after, (patience, SILENT_MAX)).await;
-            let ended = match begun {
-                Ok(mut following) => {
-                    if heard {
-                        console.note(format_args!("continuing with {endpoint}"));
-                    }
-                    heard = true;
-                    let ended = show(console, &mut following, &which, &mut repeats).await?;
-                    after = following.after();
-                    first = None;
-                    ended
+    let mut has_begun = false;
+    let mut is_interrupted = false;
+    let mut endpoints = client.endpoints().iter().enumerate().cycle().peekable();
+    let mut first_failure: Option<ClientError> = None;
+    while let Some(&(number, endpoint)) = endpoints.peek() {
+        let query = "kinds=event&every_ms=250";
+        let begun = Following::begin(client.port(endpoint), query, after, (patience, SILENT_MAX));
+        let ended = match begun.await {
+            Ok(mut following) => {
+                if is_interrupted {
+                    console.note(format_args!("continuing with {endpoint}"));
                 }
-                Err(why) if !why.is_passing() => return Err(why.into()),
-                Err(why) => why,
-            };
-            if heard {
-                console.note(format_args!("{ended}; trying the next endpoint"));
+                (has_begun, is_interrupted) = (true, false);
+                let began = Instant::now();
+                let ended = show(console, &mut following, &which, &mut repeats).await?;
+                after = following.after();
+                // A stream also ends with its token. If the node has failed, the next request shows it.
+                if client.credentials().is_single_sign_on() && began.elapsed() >= AGAIN {
+                    continue;
+                }
+                ended
             }
-            first = first.or(Some(ended));
+            Err(why) if !why.is_passing() => return Err(why.into()),
+            Err(why) => why,
+        };
+        if has_begun {
+            console.note(format_args!("{ended}; trying the next endpoint"));
+            is_interrupted = true;
         }
-        if !heard && let Some(why) = first {
-            return Err(why.into());
+        let first = first_failure.get_or_insert(ended);
+        if number + 1 == client.endpoints().len() {
+            if !has_begun {
+                return Err(first.clone().into());
+            }
+            tokio::time::sleep(AGAIN).await;
         }
-        tokio::time::sleep(AGAIN).await;
+        endpoints.next();
     }
+    unreachable!("a client has an endpoint, and they repeat without end")
 }
 
 /// Shows the events of one node; returns why its stream ended.
