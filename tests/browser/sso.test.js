@@ -140,6 +140,8 @@ for (const [how, flags] of [["a browser", ""], ["a device code", " --device"]]) 
 
     const file = loginFile();
     const stolen = JSON.parse(fs.readFileSync(file));
+    fs.chmodSync(file, 0o644);
+    await expectCtl("whoami", 4, /other users of this machine can read/);
     await expectCtl("logout", 0, /you are logged out/);
     await expectCtl("logout", 0, /you were not logged in/);
     stolen.tokens.expires_at = 0;
@@ -182,7 +184,7 @@ test("a failed login keeps the stored one, which goes to no other cluster and ma
   await expectCtl("--context other whoami", 4, /this port needs a login/);
 
   fs.writeFileSync(loginFile(), "{");
-  await expectCtl("whoami", 4, /it is damaged[^]*walrusctl login/);
+  await expectCtl("whoami", 4, /is damaged[^]*walrusctl login/);
   await provider.set({ isOpaque: false });
   await logIn(t, "olga");
   await expectCtl("whoami", 0, /olga/);
@@ -249,6 +251,16 @@ test("a page outlives its token, and ends when its user leaves the user group", 
   await paul.getByLabel("Password").waitFor();
 });
 
+test("a browser keeps only the newest three of the logins that it has begun", async (t) => {
+  const page = await newPage(t);
+  for (let begun = 0; begun < 5; begun++) {
+    await page.goto(`${consoles["with TLS of its own"]}/login/provider`);
+  }
+  assert.equal((await page.context().cookies()).length, 3);
+  await signIn(page, "olga");
+  await page.getByRole("button", { name: "Log out" }).waitFor();
+});
+
 test("only the browser that has begun a login can finish it, and it returns only to the console", async (t) => {
   const url = consoles["with TLS of its own"];
   const [first, second] = [await newPage(t), await newPage(t)];
@@ -261,6 +273,8 @@ test("only the browser that has begun a login can finish it, and it returns only
 
   const cookies = await first.context().cookies();
   assert.equal(cookies.length, 1);
+  await first.goto(`${url}/login/callback?code=spent&state=gone`);
+  assert.equal(first.url(), `${url}/`);
   const written = JSON.stringify(cookies) + fs.readFileSync(`${programs.directory}/node.log`) + node.ctl("event list");
   for (const token of (await provider.set({})).issued) {
     assert.ok(!written.includes(token));

@@ -32,6 +32,11 @@ impl Cookie {
         Self { name: format!("{}-{state}", self.name), attributes: self.attributes.clone() }
     }
 
+    /// The state in the name of a cookie of [`Cookie::of_login`].
+    pub(super) fn state_in<'a>(&self, name: &'a str) -> Option<&'a str> {
+        name.strip_prefix(&self.name)?.strip_prefix('-')
+    }
+
     /// The value of a header `Set-Cookie`.
     pub(super) fn set(&self, value: &str) -> String {
         format!("{}={value}; {}", self.name, self.attributes)

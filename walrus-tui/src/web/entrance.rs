@@ -23,6 +23,8 @@ pub(super) const CALLBACK: &str = "/login/callback";
 const LOGIN_MAX: Duration = Duration::from_secs(15 * 60);
 /// A browser drops a cookie of more than 4 KiB, so a longer address leads to its page without its query.
 const PENDING_BYTES_MAX: usize = 2_000;
+/// The logins that one browser can have begun. Proxies allow 8 KiB for all its cookies.
+const PENDING_MAX: usize = 3;
 const STATE_BYTES_MAX: usize = 64;
 
 pub(super) struct Entrance {
@@ -44,6 +46,7 @@ impl Arrival<'_> {
         let Self { entrance, cookie, request, .. } = self;
         let back = address.cloned().unwrap_or_else(|| Address::back(request.fields.text("back")));
         match (&request.method, request.path.as_str()) {
+            (&Method::GET, "/login") => return Err(Response::redirect(back)),
             (&Method::POST, "/login") => return Err(self.with_password(&back)),
             (&Method::GET, login_page::AT_PROVIDER) => {
                 return Err(self.to_provider(&back).unwrap_or_else(|why| self.failed(&back, &why)));
@@ -57,14 +60,17 @@ impl Arrival<'_> {
             }
             _ => {}
         }
-        for value in request.cookies(&cookie.name) {
-            match entrance.logins.visitor(value) {
-                Ok(Some(visitor)) => return Ok(visitor),
-                Ok(None) => {}
-                Err(why) => return Err(self.failed(&back, &why)),
-            }
+        match self.visitor() {
+            Ok(Some(visitor)) => Ok(visitor),
+            Ok(None) => Err(self.page(StatusCode::UNAUTHORIZED, &back, None)),
+            Err(why) => Err(self.failed(&back, &why)),
         }
-        Err(self.page(StatusCode::UNAUTHORIZED, &back, None))
+    }
+
+    fn visitor(&self) -> Result<Option<Arc<Visitor>>, LoginError> {
+        let values = self.request.cookies(&self.cookie.name);
+        let mut sessions = values.map(|value| self.entrance.logins.visitor(value));
+        sessions.find_map(Result::transpose).transpose()
     }
 
     fn with_password(&self, back: &Address) -> Response {
@@ -83,7 +89,12 @@ impl Arrival<'_> {
         let fitting = choices.into_iter().find(|value| value.len() <= PENDING_BYTES_MAX);
         let value = fitting.unwrap_or_else(|| pending("/"));
         let cookie = self.cookie.of_login(&login.state).set_for(&value, LOGIN_MAX);
-        Ok(Response::redirect(login.url).with("set-cookie", cookie))
+        let mut response = Response::redirect(login.url).with("set-cookie", cookie);
+        let earlier = self.request.all_cookies().filter_map(|(name, _)| self.cookie.state_in(name));
+        for state in Vec::from_iter(earlier).into_iter().rev().skip(PENDING_MAX - 1) {
+            response = response.with("set-cookie", self.cookie.of_login(state).remove());
+        }
+        Ok(response)
     }
 
     fn back_from_provider(&self) -> Response {
@@ -92,6 +103,10 @@ impl Arrival<'_> {
         let cookie = self.cookie.of_login(state);
         let value = self.request.cookies(&cookie.name).next();
         let (Some(value), 1..=STATE_BYTES_MAX) = (value, state.len()) else {
+            // The back button of a visitor who has logged in leads here too.
+            if let Ok(Some(_)) = self.visitor() {
+                return Response::redirect("/");
+            }
             return self.failed(&Address::back("/"), &LoginError::NotBegun);
         };
         let pending = Fields::parse(value.as_bytes());

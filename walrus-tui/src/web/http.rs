@@ -26,10 +26,13 @@ impl Request {
 
     /// The values of the cookies with a name.
     pub(super) fn cookies(&self, name: &str) -> impl Iterator<Item = &str> {
+        self.all_cookies().filter(move |(other, _)| *other == name).map(|(_, value)| value)
+    }
+
+    /// Names and values. A browser sends the oldest first.
+    pub(super) fn all_cookies(&self) -> impl Iterator<Item = (&str, &str)> {
         let lines = self.headers.get_all("cookie").iter().filter_map(|line| line.to_str().ok());
-        let pairs =
-            lines.flat_map(|line| line.split(';')).filter_map(|pair| pair.trim().split_once('='));
-        pairs.filter(move |(other, _)| *other == name).map(|(_, value)| value)
+        lines.flat_map(|line| line.split(';')).filter_map(|pair| pair.trim().split_once('='))
     }
 
     /// Whether a link on a page with the same path was followed. A reload is no such click.
