@@ -11,6 +11,8 @@ const path = require("node:path");
 const { setTimeout: sleep } = require("node:timers/promises");
 
 const COMMAND_SECONDS = 120;
+/** Linux makes the id of a process's CPU clock from its pid and this kind. */
+const CPUCLOCK_SCHED = 2;
 
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), "walrus-sso-"));
 /** One private CA has signed the certificate of the nodes, the consoles, nginx and the providers. */
@@ -93,11 +95,10 @@ function writeFile(name, text, mode = 0o600) {
   return file;
 }
 
-/** The time for which the threads of a program have run. */
+/** Reads the CPU clock of a program. The files in /proc are too coarse, or forget threads that have ended. */
 function cpuMs({ child }) {
-  const tasks = `/proc/${child.pid}/task`;
-  const nanoseconds = fs.readdirSync(tasks).map((task) => parseInt(fs.readFileSync(`${tasks}/${task}/schedstat`, "utf8")));
-  return nanoseconds.reduce((sum, each) => sum + each) / 1e6;
+  const clock = (~child.pid << 3) | CPUCLOCK_SCHED;
+  return execFileSync(process.env.PYTHON, ["-Sc", `import time; print(time.clock_gettime(${clock}))`], { encoding: "utf8" }) * 1000;
 }
 
 const median = (values) => values.toSorted((one, other) => one - other)[Math.floor(values.length / 2)];
