@@ -7,7 +7,7 @@ use walrus_admin_api::{Endpoint, finding::FindingCode, health::ClusterHealth};
 use walrus_admin_client::{Client, ClientError};
 use walrus_kafka_client::Limits;
 
-use crate::failure::{Exit, Failure};
+use crate::failure::{CHECK_AND_RETRY, Exit, Failure};
 
 const HEALTH_WAIT_MAX: Duration = Duration::from_secs(3);
 const BROKER_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -29,7 +29,10 @@ pub(crate) async fn added(mut failure: Failure, client: &Client) -> Failure {
             failure.last_resorts = lost.last_resorts;
             failure.next(lost.next.unwrap_or_default())
         }
-        Ok(Err(ClientError::NoAnswer { endpoint, .. })) if failure.code == "no_answer" => {
+        // A cause with a remedy of its own, such as a revoked certificate, needs no further guess.
+        Ok(Err(ClientError::NoAnswer { endpoint, .. }))
+            if failure.next.as_deref() == Some(CHECK_AND_RETRY) =>
+        {
             with_advice_on_brokers(failure, &endpoint).await
         }
         Ok(Err(_)) | Err(_) => failure,

@@ -11,6 +11,10 @@ use walrus_sso::SsoError;
 pub(crate) const CHECK_ENDPOINT: &str =
     "check that walrusd runs there, or use another node: --endpoint HOST:ADMINPORT";
 
+/// The next step if a node has taken a request, and has not responded.
+pub(crate) const CHECK_AND_RETRY: &str =
+    "check the cluster (walrusctl cluster health), then try again";
+
 /// The exit statuses; `walrusctl help exit-statuses` explains them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
@@ -225,7 +229,7 @@ impl From<ClientError> for Failure {
                 code: "no_answer".into(),
                 ..Self::new(Exit::Unreachable, "no node responds", error)
             }
-            .next("check the cluster (walrusctl cluster health), then try again"),
+            .next(CHECK_AND_RETRY),
             ClientError::NotUnderstood { .. } => Self {
                 code: "not_understood".into(),
                 ..Self::new(Exit::Failed, "cannot read the response", error)

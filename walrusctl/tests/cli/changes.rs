@@ -22,7 +22,8 @@ const READING: &str = "\
     link status, link verify, disk list, gc status, event list, event watch, raft status, \
     op list, op get, op wait, playbook list, topic keys, quota get, health, status, node get, \
     user get, acl get, token get, client get, client rejections, disk get, \
-    quarantine list, quarantine get, link list, bucket list, node logs, version";
+    quarantine list, quarantine get, link list, bucket list, node logs, version, \
+    login, logout, whoami";
 /// Commands that write and read records without a plan, as any client does.
 const CLIENTS: &str = "consume, shell";
 /// Commands that need no cluster.
