@@ -7,6 +7,7 @@
 
 mod access;
 mod charts;
+mod client_ports;
 mod definition;
 mod details;
 mod newest;
@@ -42,7 +43,7 @@ use walrus_admin_client::{
 use walrus_types::{TimestampMs, UptimeMs, chance::Chance};
 
 pub use self::own_details::OwnDetails;
-use self::{access::LiveAccess, details::Loader};
+use self::{access::LiveAccess, client_ports::ClientPorts, details::Loader};
 use super::{ClusterAccess, DataRequest, Detail, Source, Update, history};
 use crate::model::{find, trends};
 
@@ -418,6 +419,7 @@ impl Source for Cluster {
             endpoints: self.endpoints.clone(),
             credentials: self.credentials.clone(),
             observing: self.observing.clone(),
+            client_ports: ClientPorts::default(),
         }))
     }
 

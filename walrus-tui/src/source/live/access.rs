@@ -17,7 +17,7 @@ use walrusctl::{
     failure::{Exit, Failure},
 };
 
-use super::{ANSWER_MAX, records};
+use super::{ANSWER_MAX, client_ports::ClientPorts, records};
 use crate::draft::{Draft, Editable};
 use crate::source::{
     ClusterAccess,
@@ -32,6 +32,7 @@ pub(super) struct LiveAccess {
     pub(super) credentials: Credentials,
     /// The client of a Kafka cluster, which takes their place.
     pub(super) observing: Option<Client>,
+    pub(super) client_ports: ClientPorts,
 }
 
 /// How far the history in a bundle goes back.
@@ -139,7 +140,7 @@ impl ClusterAccess for LiveAccess {
         let read = runtime.block_on(async {
             tokio::select! {
                 _ = stop => None,
-                read = records::read(&client, reading) => Some(read),
+                read = records::read(&client, &self.client_ports, reading) => Some(read),
             }
         });
         // Does not wait for a DNS lookup, which cannot be cancelled.

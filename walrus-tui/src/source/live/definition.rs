@@ -7,12 +7,15 @@ use walrus_admin_client::Client;
 use walrus_kafka_client::{Error, ResponseError};
 use walrus_schema_client::Registry;
 
-use super::records;
+use super::{client_ports::ClientPorts, records};
 use crate::model::unread::Part;
 
 /// The definition has nothing else. A part that cannot be read is left out with the reason.
 pub(super) async fn read(client: &Client) -> Result<Arc<Definition>, String> {
-    let kafka = records::connect(client).await.map_err(|error| error.why)?.only_looking();
+    let kafka = records::connect(client, &ClientPorts::default())
+        .await
+        .map_err(|error| error.why)?
+        .only_looking();
     let (acls, quotas, schemas) = tokio::join!(kafka.acls(), kafka.quotas(), schemas(client));
     let mut definition = Definition::default();
     match acls {

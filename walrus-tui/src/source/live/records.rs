@@ -12,6 +12,7 @@ use walrus_kafka_client::{
 };
 use walrus_schema_client::{Decoder, Registry};
 
+use super::client_ports::ClientPorts;
 use crate::{
     model::PartitionName,
     source::latest::{Item, PAGE_BYTES_MAX, PAGE_OFFSETS, Page, ReadError, Reading},
@@ -45,8 +46,12 @@ const ON_KAFKA: Hints = Hints {
 ///
 /// # Errors
 /// The error and a hint for the user.
-pub(super) async fn read(admin: &Client, reading: &Reading) -> Result<Page, ReadError> {
-    let kafka = connect(admin).await?.only_looking();
+pub(super) async fn read(
+    admin: &Client,
+    ports: &ClientPorts,
+    reading: &Reading,
+) -> Result<Page, ReadError> {
+    let kafka = connect(admin, ports).await?.only_looking();
     let registry =
         Registry::of(admin).map_err(|why| ReadError { why: why.to_string(), next: None })?;
     let context = reading.search.as_ref().and_then(|(query, _)| query.schema_context.as_deref());
@@ -61,7 +66,7 @@ pub(super) async fn read(admin: &Client, reading: &Reading) -> Result<Page, Read
         (None, None) => page(&kafka, decoders, &reading.of, reading.before).await,
     };
     let hints = if admin.observer().is_some() { &ON_KAFKA } else { &ON_WALRUS };
-    page.map_err(|why| unread(&reading.of, &why, hints))
+    page.inspect_err(|_| ports.forget()).map_err(|why| unread(&reading.of, &why, hints))
 }
 
 /// Reads all configs of a topic.
@@ -69,15 +74,15 @@ pub(super) async fn read(admin: &Client, reading: &Reading) -> Result<Page, Read
 /// # Errors
 /// The error of the client port.
 pub(super) async fn configs(admin: &Client, topic: &str) -> Result<Vec<Config>, ReadError> {
-    let kafka = connect(admin).await?.only_looking();
+    let kafka = connect(admin, &ClientPorts::default()).await?.only_looking();
     kafka.topic_configs(topic).await.map_err(|why| ReadError { why: why.to_string(), next: None })
 }
 
-pub(super) async fn connect(admin: &Client) -> Result<Kafka, ReadError> {
+pub(super) async fn connect(admin: &Client, ports: &ClientPorts) -> Result<Kafka, ReadError> {
     if let Some(observer) = admin.observer() {
         return Ok(observer.kafka());
     }
-    let addresses = admin.kafka_addresses().await.map_err(|why| {
+    let addresses = ports.get(admin).await.map_err(|why| {
         let why = format!("Cannot get the address of a client port: {why}");
         ReadError { why, next: None }
     })?;
