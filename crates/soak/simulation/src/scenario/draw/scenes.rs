@@ -187,8 +187,12 @@ mod tests {
             for event in Scenario::of_seed(seed).events {
                 if let Action::Scene(scene) = event.action {
                     kinds.insert(discriminant(&scene));
-                    has_scene |=
-                        !matches!(scene, Scene::Retention { .. } | Scene::DamageFiles { .. });
+                    has_scene |= !matches!(
+                        scene,
+                        Scene::Retention { .. }
+                            | Scene::DamageFiles { .. }
+                            | Scene::ReplicaLists { .. }
+                    );
                 }
             }
             seeds += u32::from(has_scene);
