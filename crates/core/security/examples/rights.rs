@@ -1,10 +1,11 @@
 //! How long a decision takes with many rules.
 //!
 //! ```sh
-//! cargo run --release -p walrus-security --example rights -- 100000
+//! cargo run --release -p walrus-security --example rights -- 10000 300
 //! ```
 //!
-//! The number is that of rules: a tenth each are prefixes, denials and rules for every topic.
+//! The first number is that of rules: a tenth each are prefixes, denials and rules for every topic.
+//! With a second, the rules name user groups instead of users, and the requester is in that many.
 #![expect(clippy::print_stdout, reason = "it is a program")]
 #![expect(clippy::disallowed_methods, reason = "it measures time")]
 
@@ -17,12 +18,13 @@ use std::{
 
 use walrus_security::{
     Operation, PatternType, Permission, Requester, ResourceType, Rights, Rule, UserGroups, user,
+    user_group,
 };
 
 const DECISIONS: u32 = 2_000_000;
 const USERS: u32 = 1_000;
 
-fn rule(number: u32) -> Rule {
+fn rule(number: u32, principal: fn(&str) -> String) -> Rule {
     let of_ten = number % 10;
     let (pattern, name) = match of_ten {
         0 => (PatternType::Prefixed, format!("team{}-", number % 97)),
@@ -33,7 +35,7 @@ fn rule(number: u32) -> Rule {
         resource: ResourceType::Topic,
         name,
         pattern,
-        principal: user(&format!("user{}", number % USERS)),
+        principal: principal(&format!("user{}", number % USERS)),
         host: "*".to_owned(),
         operation: if of_ten.is_multiple_of(2) { Operation::Read } else { Operation::Write },
         permission: if of_ten == 2 { Permission::Deny } else { Permission::Allow },
@@ -42,7 +44,10 @@ fn rule(number: u32) -> Rule {
 
 fn main() -> Result<(), Box<dyn Error>> {
     let count: u32 = env::args().nth(1).map(|given| given.parse()).transpose()?.unwrap_or(10_000);
-    let rules: Vec<Rule> = (0..count).map(rule).collect();
+    let member_of: u32 = env::args().nth(2).map(|given| given.parse()).transpose()?.unwrap_or(0);
+    let user_groups: &UserGroups = &(0..member_of).map(|number| format!("user{number}")).collect();
+    let principal = if member_of == 0 { user } else { user_group };
+    let rules: Vec<Rule> = (0..count).map(|number| rule(number, principal)).collect();
     let began = Instant::now();
     let rights = Rights::new(&rules, [], false);
     println!("an index of {count} rules was built in {:?}", began.elapsed());
@@ -57,7 +62,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let began = Instant::now();
     let mut allowed = 0_u32;
     for (principal, topic) in asked.iter().cycle().take(DECISIONS as usize) {
-        let who = Requester { principal, user_groups: UserGroups::NONE, host };
+        let who = Requester { principal, user_groups, host };
         let decision = rights.decide(who, Operation::Read, (ResourceType::Topic, topic));
         allowed += u32::from(decision.allowed);
     }
