@@ -22,7 +22,7 @@ import sys
 import tempfile
 import zipfile
 
-PACKAGE = "kafka-python==3.0.12"
+PACKAGE = "kafka-python==3.0.13"
 FOLDER = "kafka/protocol/schemas/resources/"
 GUARD = pathlib.Path(__file__).resolve().parent.parent / "src" / "guard"
 # The responses that walrus-kafka decodes, by key.
