@@ -95,8 +95,8 @@ def kafka_jars(version: str = "", pom: str = "pom.xml") -> pathlib.Path:
     shutil.rmtree(folder, ignore_errors=True)
     print(f"fetching Kafka {version} from Maven Central ...", flush=True)
     subprocess.run(
-        ["mvn", "-q", "-B", "-f", str(HERE / pom), "dependency:copy-dependencies", f"-Dkafka.version={version}",
-         "-DincludeScope=runtime", f"-DoutputDirectory={folder}"],
+        ["mvn", "-q", "-B", "-f", str(HERE / pom), "validate", "dependency:copy-dependencies",
+         f"-Dkafka.version={version}", "-DincludeScope=runtime", f"-DoutputDirectory={folder}"],
         check=True, stdin=subprocess.DEVNULL)
     (folder / "complete").touch()
     return folder

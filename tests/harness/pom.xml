@@ -5,12 +5,18 @@
          xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
          xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>walrus.tests</groupId>
+  <parent>
+    <groupId>walrus.tests</groupId>
+    <artifactId>parent</artifactId>
+    <version>1</version>
+    <relativePath>../parent-pom.xml</relativePath>
+  </parent>
   <artifactId>kafka-peer</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
   <properties>
-    <kafka.version>4.3.1</kafka.version>
+    <!-- Walrus reports the features of Kafka 4.3, and the suites hold its answers against that release.
+         The clients in tests/interop/clients and tests/interop/ecosystem are those of the newest. -->
+    <kafka.version>4.3.2</kafka.version>
   </properties>
   <dependencies>
     <dependency>
@@ -30,8 +36,8 @@
     </dependency>
     <dependency>
       <groupId>org.apache.logging.log4j</groupId>
-      <artifactId>log4j-slf4j-impl</artifactId>
-      <version>2.25.4</version>
+      <artifactId>log4j-slf4j2-impl</artifactId>
+      <version>2.26.1</version>
     </dependency>
   </dependencies>
 </project>

@@ -67,7 +67,7 @@ def fetch(command):
     """What a block needs from elsewhere is fetched before, so that the time is that of the page."""
     if "mvn " in command:
         need("java", "mvn")
-        setup(["mvn", "-q", "-B", "-f", "examples/java", "dependency:copy-dependencies"])
+        setup(["mvn", "-q", "-B", "-f", "examples/java", "validate", "dependency:copy-dependencies"])
     if "go run" in command:
         need("go")
         setup(["go", "build", "-C", "examples/go", "-o", os.devnull, "./secured"])

@@ -16,7 +16,7 @@ def jars(name):
     pom, sources = HERE / name / "pom.xml", sorted((HERE / name).glob("*.java"))
 
     def make(folder):
-        setup(["mvn", "-q", "-B", "-f", str(pom), "dependency:copy-dependencies",
+        setup(["mvn", "-q", "-B", "-f", str(pom), "validate", "dependency:copy-dependencies",
                "-DincludeScope=runtime", f"-DoutputDirectory={folder}"])
         if sources:
             setup(["javac", "-proc:none", "-cp", f"{folder}/*", "-d", str(folder), *map(str, sources)])

@@ -30,7 +30,8 @@ def java_command(example: str) -> list[str | Path]:
     pom = HERE / "java/pom.xml"
 
     def make(directory: Path) -> None:
-        setup(["mvn", "-q", "-B", "-f", str(pom), "dependency:copy-dependencies", f"-DoutputDirectory={directory}"])
+        setup(["mvn", "-q", "-B", "-f", str(pom), "validate", "dependency:copy-dependencies",
+               f"-DoutputDirectory={directory}"])
     jars = once(CACHE / "java", [pom], make)
     return ["java", "-cp", f"{jars}/*", HERE / "java" / example]
 

@@ -40,6 +40,7 @@ def javascript():
 def java():
     """Avro's jars, and Apicurio's registry in a folder below them."""
     def make(folder):
-        setup(["mvn", "-q", "-B", "-f", HERE / "pom.xml", "dependency:copy-dependencies", f"-DoutputDirectory={folder}"])
+        setup(["mvn", "-q", "-B", "-f", HERE / "pom.xml", "validate", "dependency:copy-dependencies",
+               f"-DoutputDirectory={folder}"])
         shutil.unpack_archive(next(folder.glob("*.tar.gz")), folder / "apicurio")
     return once(CACHE / "java", [HERE / "pom.xml"], make)

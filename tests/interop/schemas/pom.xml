@@ -1,8 +1,12 @@
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>walrus.tests</groupId>
+  <parent>
+    <groupId>walrus.tests</groupId>
+    <artifactId>parent</artifactId>
+    <version>1</version>
+    <relativePath>../../parent-pom.xml</relativePath>
+  </parent>
   <artifactId>schemas</artifactId>
-  <version>1</version>
   <dependencies>
     <dependency>
       <groupId>org.apache.avro</groupId>

@@ -2,9 +2,13 @@
 <!-- Debezium's PostgreSQL connector, as a plugin of Connect. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>walrus.tests</groupId>
+  <parent>
+    <groupId>walrus.tests</groupId>
+    <artifactId>parent</artifactId>
+    <version>1</version>
+    <relativePath>../../../parent-pom.xml</relativePath>
+  </parent>
   <artifactId>debezium</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
   <dependencies>
     <dependency>

@@ -1,10 +1,15 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Flink with its Kafka connector, run within one process. -->
+<!-- Flink with its Kafka connector, run within one process.
+     The connector has no release for a Flink after 2.2. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>walrus.tests</groupId>
+  <parent>
+    <groupId>walrus.tests</groupId>
+    <artifactId>parent</artifactId>
+    <version>1</version>
+    <relativePath>../../../parent-pom.xml</relativePath>
+  </parent>
   <artifactId>flink</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
   <dependencies>
     <dependency>
