@@ -18,7 +18,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Check that the tag is the version of the programs
@@ -27,6 +27,9 @@ jobs:
             echo "::error::Cargo.toml has another version than the tag $GITHUB_REF_NAME"
             exit 1
           fi
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
       - name: Install the tools
         run: |
           sudo apt-get update
@@ -34,7 +37,7 @@ jobs:
           rustup toolchain install
       - name: Build the files
         run: packages/release --out "$RUNNER_TEMP/release"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.architecture }}
           path: ${{ runner.temp }}/release
@@ -48,7 +51,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
       # Both jobs have made the chart. The check fails if their copies differ.
       - name: Join the files of both architectures
         run: |

@@ -8,7 +8,7 @@ authority() { openssl req -x509 -newkey rsa:2048 -nodes -keyout "$1.key" -out "$
 # issue NAME SUBJECT CA [EXTENSIONS]: without extensions, OpenSSL before 3.2 makes X.509 version 1.
 issue() {
     local options=(-x509v1)
-    openssl x509 -help 2>&1 | grep -q x509v1 || options=()
+    [[ $(openssl x509 -help 2>&1) = *x509v1* ]] || options=()
     openssl req -newkey rsa:2048 -nodes -keyout "$1.key" -subj "$2" -out "$1.csr"
     if [ $# = 4 ]; then
         echo "$4" >extensions
