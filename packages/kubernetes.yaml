@@ -23,6 +23,7 @@ spec:
         - port: client
         - port: admin
         - port: registry
+
 ---
 # Machines are emptied one at a time: each partition keeps its quorum.
 apiVersion: policy/v1
@@ -40,6 +41,7 @@ spec:
     matchLabels:
       app.kubernetes.io/name: walrus
       app.kubernetes.io/instance: walrus
+
 ---
 # Where clients begin: any node gives them the addresses of all.
 apiVersion: v1
@@ -143,6 +145,7 @@ spec:
   ports:
     - {name: client, port: 9091, targetPort: client}
     - {name: peer, port: 6001, targetPort: peer}
+
 ---
 apiVersion: apps/v1
 kind: StatefulSet
