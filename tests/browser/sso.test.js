@@ -203,13 +203,12 @@ for (const where of ["with TLS of its own", "behind a proxy, under a path"]) {
 
     const topic = `made-${where.length}`;
     await paul.goto(`${url}/plan?command=topic+create+${topic}`);
-    await paul.getByRole("button", { name: "Show the plan" }).click();
-    assert.match(await paul.getByRole("alert").first().innerText(), /paul.*permission/);
+    await paul.getByRole("button", { name: "Carry out" }).click();
+    assert.match(await paul.getByRole("alert").first().innerText(), /paul.*has the role viewer/);
     assert.doesNotMatch(node.ctl("topic list"), new RegExp(topic));
     const olga = await visit(t, "olga", `${url}/topics`);
     await shows(olga, "payments");
     await olga.goto(`${url}/plan?command=topic+create+${topic}`);
-    await olga.getByRole("button", { name: "Show the plan" }).click();
     await olga.getByRole("button", { name: "Carry out" }).click();
     await olga.goto(`${url}/journal`);
     await shows(olga, "User:id-of-olga (olga)");
