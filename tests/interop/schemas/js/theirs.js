@@ -11,6 +11,11 @@ const [file, bootstrap, url, version] = process.argv.slice(2);
 const DIST = "@confluentinc/schemaregistry/dist";
 const TEST_MAX_MS = 60_000;
 
+// Jest 30 has dropped this name. The tests use it only after `rejects`, and without an argument.
+expect.extend({
+  toThrowError: (reason) => ({ pass: reason instanceof Error, message: () => `${reason} is not an error` }),
+});
+
 const tests = [];
 let hooks = { before: [], after: [] };
 const jest = {
