@@ -14,7 +14,7 @@
 # io_uring_enter and io_uring_register. Where the container's forbids them, as Docker's default
 # does since version 25, walrusd says "no io_uring here" once and writes with pwrite and fdatasync.
 
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /src
 COPY . .
 # The image's own toolchain is the one of rust-toolchain.toml; lints and formatter are not needed.

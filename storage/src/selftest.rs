@@ -259,7 +259,10 @@ fn wait_until(store: &Store, what: &str, is_done: impl Fn() -> bool) -> io::Resu
 fn noise(bytes: usize) -> AlignedBuffer {
     let mut pages = AlignedBuffer::huge(bytes);
     let mut random = walrus_types::chance::Chance::seeded(1);
-    pages.chunks_exact_mut(8).for_each(|word| word.copy_from_slice(&random.draw().to_le_bytes()));
+    let (words, _rest) = pages.as_chunks_mut();
+    for word in words {
+        *word = random.draw().to_le_bytes();
+    }
     pages
 }
 

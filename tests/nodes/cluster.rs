@@ -1,7 +1,5 @@
 //! Three nodes: they form a cluster, they share topics, and any one of them may go at any time.
 
-#![expect(clippy::print_stdout, reason = "a run tells what it did")]
-
 use std::{
     collections::BTreeSet,
     fs,

@@ -3,8 +3,6 @@
 //! There one disk fills, stays full for a while and has room again, under a verified load: no send
 //! fails, and groups commit all along. Node 3 has a small file system of its own. `WALRUS_TESTS_FULL_SECONDS` says how long it is full.
 
-#![expect(clippy::print_stdout, reason = "a run tells how long it took")]
-
 use std::{
     fs::{self, File},
     io::Write as _,

@@ -1,8 +1,6 @@
 //! Consumer groups on three nodes, by librdkafka: members share a topic, and neither a restart nor
 //! the death of their coordinator costs them a commit or a rebalance.
 
-#![expect(clippy::print_stdout, reason = "a run tells what it did")]
-
 use std::{
     collections::BTreeSet,
     sync::atomic::{AtomicUsize, Ordering},

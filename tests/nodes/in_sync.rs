@@ -1,7 +1,5 @@
 //! Who is in sync: what the leader's metrics say, and what every node tells clients.
 
-#![expect(clippy::print_stdout, reason = "a run tells how long it took")]
-
 use anyhow::{Result, ensure};
 use walrus_testing::wait::until;
 use walrus_tests::{Cluster, NodeSettings, fault::Victim, text::TextClient};

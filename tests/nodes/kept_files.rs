@@ -2,8 +2,6 @@
 //!
 //! `WALRUSD_0_4` names that version's `walrusd`. `.ci/long` builds it.
 
-#![expect(clippy::print_stdout, reason = "a run tells what it did")]
-
 use std::{
     env, fs,
     path::{Path, PathBuf},

@@ -1,8 +1,6 @@
 //! Copies of sealed segments are made where they are missing, and a cluster outlives the disk that
 //! had them first.
 
-#![expect(clippy::print_stdout, reason = "a run tells what it did")]
-
 use std::collections::BTreeMap;
 
 use anyhow::{Result, ensure};

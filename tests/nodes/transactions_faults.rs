@@ -1,7 +1,5 @@
 //! Exactly once with librdkafka, while nodes are killed and segments are sealed within transactions.
 
-#![expect(clippy::print_stdout, reason = "a run tells what it did")]
-
 use std::{
     collections::BTreeMap,
     sync::atomic::{AtomicBool, AtomicI64, Ordering::Relaxed},

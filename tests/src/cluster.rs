@@ -31,7 +31,6 @@ pub struct Cluster {
 ///
 /// # Errors
 /// When there is no place for it.
-#[expect(clippy::print_stdout, reason = "who keeps data wants to find it")]
 pub fn folder() -> Result<tempfile::TempDir> {
     let keeps = std::env::var_os("WALRUS_KEEP_DATA").is_some();
     let folder = tempfile::Builder::new().disable_cleanup(keeps).tempdir()?;

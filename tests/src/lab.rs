@@ -43,7 +43,6 @@ const NOBODY: u8 = 253;
 ///
 /// # Errors
 /// When the body fails, and when there are no namespaces to be had.
-#[expect(clippy::print_stdout, reason = "what the body tells is passed on")]
 pub fn inside(programs: &[&str], body: impl FnOnce() -> Result<()>) -> Result<()> {
     let thread = std::thread::current();
     let test = thread.name().context("the thread of a test has its name")?;

@@ -411,7 +411,6 @@ impl Node {
 }
 
 impl Drop for Node {
-    #[expect(clippy::print_stdout, reason = "the test harness shows it if the test has failed")]
     fn drop(&mut self) {
         // Benchmarks run on the main thread, and nothing hides their output.
         if std::thread::current().name() != Some("main") {

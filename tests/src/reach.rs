@@ -94,7 +94,6 @@ impl Reach {
 ///
 /// # Errors
 /// When it is not so.
-#[expect(clippy::print_stdout, reason = "a run tells what it reached")]
 pub fn verify(load: Load, cluster: &Cluster, since: Reach) -> Result<Reach> {
     let (history, topics) = load.stop()?;
     let took = files::the_same_on_all(cluster)?;

@@ -5,8 +5,6 @@
 //! brokers. A difference that `known.rs` does not name fails, and so does one that it names and
 //! that is not there any more.
 
-#![expect(clippy::print_stdout, reason = "it is a program that tells")]
-
 mod cases;
 mod known;
 mod scene;

@@ -3,8 +3,6 @@
 //!
 //! `--nocapture` shows how long that took. With `WALRUS_PICTURES=FOLDER` the screens are kept.
 
-#![expect(clippy::print_stdout, reason = "a run tells how long it took")]
-
 mod bundle;
 mod outlets;
 mod world;

@@ -197,7 +197,7 @@ fn compare_offsets(cluster: &Cluster, group: &str, expected: &Value) -> Result<(
             // The client that committed it sent the end of its C string, too.
             let note = partition.metadata.as_deref().map(|note| note.trim_end_matches('\0'));
             let note = note.filter(|note| !note.is_empty());
-            let name = format!("{}/{}", &*topic.name, partition.partition_index);
+            let name = format!("{}/{}", *topic.name, partition.partition_index);
             found.insert(name, json!([partition.committed_offset, note]));
         }
     }

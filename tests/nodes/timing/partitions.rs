@@ -5,8 +5,6 @@
 //!   1   2-3    1 --> 2,3    1 - 3 - 2
 //! ```
 
-#![expect(clippy::print_stdout, reason = "a run tells what it did")]
-
 use std::{thread, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};

@@ -1,8 +1,6 @@
 //! A cluster of released nodes becomes one of this version, node by node and under load, and can go
 //! back until the upgrade is finished.
 
-#![expect(clippy::print_stdout, reason = "a run tells what it did")]
-
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, ensure};

@@ -74,8 +74,9 @@ impl Exposure {
 
     /// Halves the number of samples. The records of each pair get the time of its older sample.
     fn join_pairs(&mut self) {
-        let pairs = self.samples.make_contiguous().chunks_exact(2);
-        self.samples = pairs.map(|pair| Sample { end: pair[1].end, at: pair[0].at }).collect();
+        let (pairs, _odd) = self.samples.make_contiguous().as_chunks();
+        let joined = pairs.iter().map(|[older, newer]| Sample { end: newer.end, at: older.at });
+        self.samples = joined.collect();
     }
 
     /// The time of the oldest record from `stored` on; `None` if the bucket has all.

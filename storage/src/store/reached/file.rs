@@ -214,7 +214,8 @@ fn decode(mut bytes: &[u8]) -> Saved {
         }
         saved.number = number;
         saved.below = Lsn(header.get_u64_le());
-        for record in records.chunks_exact(RECORD_BYTES) {
+        let (records, _rest) = records.as_chunks::<RECORD_BYTES>();
+        for record in records {
             let (id, reached) = decode_record(record);
             if reached.bytes > 0 && reached.end > id.base {
                 saved.ends.insert(id, reached);

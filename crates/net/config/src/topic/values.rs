@@ -181,7 +181,7 @@ mod tests {
             let read = values.read(given);
             assert_eq!(read.as_deref(), expected, "{given:?} of {}", values.expected());
             let again = read.as_deref().map(|value| values.read(value));
-            assert_eq!(again, read.clone().map(Some), "a written value is read as itself");
+            assert_eq!(again, read.map(Some), "a written value is read as itself");
         }
     }
 }

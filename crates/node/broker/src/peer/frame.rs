@@ -392,7 +392,6 @@ fn write_some(
 #[cfg(test)]
 mod tests {
     use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
-    use tokio::io::AsyncReadExt as _;
     use walrus_host::net::TcpListener;
 
     use super::*;

@@ -455,7 +455,7 @@ impl Connection {
     pub(crate) fn is_sampled(&self, now: UptimeMs) -> bool {
         const EVERY_MS: u64 = 10_000;
         let next = |due| (due <= now.0).then_some(now.0 + EVERY_MS);
-        self.next_sample_ms.fetch_update(Relaxed, Relaxed, next).is_ok()
+        self.next_sample_ms.try_update(Relaxed, Relaxed, next).is_ok()
     }
 
     /// The `client.id`, if the client has sent one.

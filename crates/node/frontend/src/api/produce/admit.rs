@@ -44,7 +44,7 @@ pub(super) struct NotAdmitted {
     pub(super) refusal: Refusal,
     /// Set if the next batches of its producer must fail too. That is remembered only for a moment,
     /// so it is noted when this batch would have been appended, after the waits of those before it.
-    pub(super) gap: Option<(BatchHeader, AppendFailure)>,
+    pub(super) gap: Option<Box<(BatchHeader, AppendFailure)>>,
 }
 
 impl From<Refusal> for NotAdmitted {
@@ -147,7 +147,7 @@ impl Admission<'_> {
         }
         let unavailable = |why| NotAdmitted {
             refusal: not_here(frontend, origin.as_ref(), Refusal::from(&why)),
-            gap: BatchHeader::parse_prefix(&bytes).ok().zip(failure(&why)),
+            gap: BatchHeader::parse_prefix(&bytes).ok().zip(failure(&why)).map(Box::new),
         };
         let partition = frontend.broker.partition(topic, data.index).await.map_err(unavailable)?;
         let valid = check::judge(&bytes, self.version, &topic.config, self.now).await?;

@@ -86,7 +86,7 @@ pub(super) async fn all(
         let batch = match batch {
             Ok(admitted) => appender.append(admitted).await,
             Err(NotAdmitted { refusal, gap }) => {
-                if let Some((header, why)) = gap {
+                if let Some((header, why)) = gap.map(|boxed| *boxed) {
                     let refused = &frontend.broker.leader_context().refused;
                     refused.note(partition, &header, &why, appender.uptime);
                 }
