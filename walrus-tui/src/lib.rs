@@ -25,3 +25,5 @@ pub mod view;
 pub mod web;
 pub mod window;
 mod words;
+
+use walrus_deps as _;

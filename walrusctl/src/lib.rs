@@ -27,6 +27,8 @@ pub mod tally;
 mod target;
 mod watch;
 
+use walrus_deps as _;
+
 use std::{
     path::{Path, PathBuf},
     time::Duration,

@@ -45,5 +45,7 @@ pub mod shutdown;
 pub mod startup;
 pub mod tools;
 
+use walrus_deps as _;
+
 pub use server::run;
 use walrus_broker::data_dir;

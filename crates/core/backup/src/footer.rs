@@ -22,7 +22,7 @@ pub struct Damage(pub &'static str);
 
 /// The footer with this value.
 pub fn encode(value: &impl Serialize) -> Vec<u8> {
-    let mut bytes = postcard::to_stdvec(value).expect("plain data can always be encoded");
+    let mut bytes = postcard::to_vec(value).expect("plain data can always be encoded");
     let length = u32::try_from(bytes.len()).expect("a state has a limit");
     let crc = crc32c(&bytes);
     bytes.extend([length.to_le_bytes(), crc.to_le_bytes(), MAGIC].concat());

@@ -208,13 +208,13 @@ impl BucketChange {
     pub fn written_to(&self, url: String) -> Self {
         Self::WrittenTo {
             url,
-            change: postcard::to_stdvec(self).expect("plain data can always be encoded"),
+            change: postcard::to_vec(self).expect("plain data can always be encoded"),
         }
     }
 
     /// This change as commands of at most `part_bytes`. `id` is a random number.
     pub fn in_parts(self, id: u64, part_bytes: usize) -> Vec<Self> {
-        let all = postcard::to_stdvec(&self).expect("plain data can always be encoded");
+        let all = postcard::to_vec(&self).expect("plain data can always be encoded");
         if all.len() <= part_bytes {
             return vec![self];
         }

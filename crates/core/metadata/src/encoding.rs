@@ -11,7 +11,7 @@
 
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::features::FeatureLevel;
+use crate::{features::FeatureLevel, malformed::Malformed};
 
 /// The two versions of one format.
 #[derive(Debug, Clone, Copy)]
@@ -46,7 +46,7 @@ pub enum DecodeError {
     },
     /// The version is supported, but what follows it cannot be decoded.
     #[error("malformed: {0}")]
-    Malformed(#[from] postcard::Error),
+    Malformed(#[from] Malformed),
     /// Bytes follow the value.
     #[error("{0} bytes follow the end of the value")]
     TooLong(usize),
@@ -56,11 +56,10 @@ impl Versions {
     /// `value` in the plain form, or with the feature `level` that a reader needs.
     pub(crate) fn encode(self, level: Option<FeatureLevel>, value: &impl Serialize) -> Vec<u8> {
         let head = match level {
-            None => Ok(vec![self.plain]),
-            Some(level) => postcard::to_extend(&level, vec![self.levelled]),
+            None => vec![self.plain],
+            Some(level) => extended(vec![self.levelled], &level),
         };
-        let bytes = head.and_then(|head| postcard::to_extend(value, head));
-        bytes.expect("plain data can always be encoded")
+        extended(head, value)
     }
 
     /// Whether `bytes` have the form that names a feature level.
@@ -76,10 +75,11 @@ impl Versions {
     /// Decodes the first value in either form, and returns the bytes after it.
     pub(crate) fn take<T: DeserializeOwned>(self, bytes: &[u8]) -> Result<(T, &[u8]), DecodeError> {
         let Some((&version, mut body)) = bytes.split_first() else {
-            return Err(postcard::Error::DeserializeUnexpectedEnd.into());
+            return Err(Malformed::CutShort.into());
         };
         if version == self.levelled {
-            let (level, rest) = postcard::take_from_bytes::<FeatureLevel>(body)?;
+            let (level, rest) =
+                postcard::take_from_bytes::<FeatureLevel>(body).map_err(Malformed::from)?;
             level.check_known()?;
             body = rest;
         } else if version != self.plain {
@@ -87,8 +87,14 @@ impl Versions {
             let newest = self.levelled;
             return Err(DecodeError::Version { found: version, oldest, newest });
         }
-        Ok(postcard::take_from_bytes(body)?)
+        Ok(postcard::take_from_bytes(body).map_err(Malformed::from)?)
     }
+}
+
+/// `bytes`, followed by the encoded `value`.
+pub(crate) fn extended(mut bytes: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
+    postcard::to_extend(value, &mut bytes).expect("plain data can always be encoded");
+    bytes
 }
 
 /// The value, if no bytes follow it.

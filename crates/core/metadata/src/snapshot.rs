@@ -34,10 +34,11 @@ use crate::{
     bucket::{Bucket, Inherited, Staged},
     compaction::Compaction,
     deletions::{self, Deletions},
-    encoding::{DecodeError, Versions, whole},
+    encoding::{DecodeError, Versions, extended, whole},
     features::{Feature, FeatureLevel, Features},
     gap::{Gap, GivenUp},
     link::{LinkedPartition, LinkedTopic, Links},
+    malformed::Malformed,
     map::Map,
     metadata::Metadata,
     node::{Leader, Node, ReplicaId},
@@ -352,7 +353,7 @@ impl Metadata {
     /// # Errors
     /// When the bytes are anything else, or break an invariant.
     pub fn decode(bytes: &[u8]) -> Result<Self, SnapshotError> {
-        let short = DecodeError::Malformed(postcard::Error::DeserializeUnexpectedEnd);
+        let short = DecodeError::Malformed(Malformed::CutShort);
         let (body, crc) = bytes.split_last_chunk::<CRC_BYTES>().ok_or(short)?;
         let stored = u32::from_le_bytes(*crc);
         let computed = batch::crc32c(body);
@@ -423,13 +424,12 @@ impl Metadata {
     }
 }
 
-fn extended(bytes: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
-    postcard::to_extend(value, bytes).expect("plain data can always be encoded")
-}
-
 /// A value at the end of a snapshot, which is left out when it is empty, and the bytes after it.
 fn optional<T: DeserializeOwned + Default>(bytes: &[u8]) -> Result<(T, &[u8]), DecodeError> {
-    if bytes.is_empty() { Ok((T::default(), bytes)) } else { Ok(postcard::take_from_bytes(bytes)?) }
+    if bytes.is_empty() {
+        return Ok((T::default(), bytes));
+    }
+    Ok(postcard::take_from_bytes(bytes).map_err(Malformed::from)?)
 }
 
 /// Numbers the distinct lists of replicas.

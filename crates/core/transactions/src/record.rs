@@ -93,7 +93,7 @@ fn encode_value(value: &Transaction) -> Vec<u8> {
             (CONNECTION, [connection.process, connection.number].map(u64::to_be_bytes).concat())
         }),
         (value.history != History::default())
-            .then(|| (HISTORY, postcard::to_stdvec(&value.history).expect("plain data"))),
+            .then(|| (HISTORY, postcard::to_vec(&value.history).expect("plain data"))),
     ];
     out.tags(&tags.into_iter().flatten().collect::<Vec<_>>());
     out.0

@@ -16,6 +16,8 @@ mod output;
 mod produce;
 mod rpk;
 
+use walrus_deps as _;
+
 use std::process::{self, ExitCode};
 
 use tokio::signal::unix::{SignalKind, signal};

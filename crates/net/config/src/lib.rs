@@ -64,6 +64,8 @@ mod users_file;
 mod variables;
 mod yaml;
 
+use walrus_deps as _;
+
 pub use audit::AuditConfig;
 pub use balance::BalanceConfig;
 pub use bucket::BucketConfig;

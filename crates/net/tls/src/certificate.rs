@@ -49,19 +49,18 @@ impl Certificate {
     /// Reads a certificate in DER form. `None` if it is malformed.
     pub fn read(der: &[u8]) -> Option<Self> {
         let certificate = x509_cert::Certificate::from_der(der).ok()?;
-        let body = &certificate.tbs_certificate;
-        let attributes = body.subject.0.iter().flat_map(|part| part.0.iter());
-        let organisations = attributes.filter(|attribute| attribute.oid == ORGANISATION);
+        let body = certificate.tbs_certificate();
+        let organisations = body.subject().iter().filter(|attribute| attribute.oid == ORGANISATION);
         let organisations = organisations
             .filter_map(|attribute| String::from_utf8(attribute.value.value().to_vec()).ok())
             .collect();
-        let names = body.get::<SubjectAltName>().ok().flatten();
+        let names = body.get_extension::<SubjectAltName>().ok().flatten();
         let names = names.into_iter().flat_map(|(_critical, names)| names.0);
-        let validity = &body.validity;
+        let validity = body.validity();
         Some(Self {
-            subject: whole_name(&body.subject),
-            issuer: whole_name(&body.issuer),
-            serial: serial_of(body.serial_number.as_bytes()),
+            subject: whole_name(body.subject()),
+            issuer: whole_name(body.issuer()),
+            serial: serial_of(body.serial_number().as_bytes()),
             organisations,
             names: names.filter_map(|name| shown(&name)).collect(),
             valid: (validity.not_before.to_unix_duration(), validity.not_after.to_unix_duration()),
@@ -108,11 +107,13 @@ fn hex(bytes: &[u8]) -> String {
 
 /// RFC 2253 writes the last part first.
 pub(crate) fn whole_name(name: &Name) -> String {
-    let parts = name.0.iter().rev().map(|part| {
-        let values: Vec<String> = part.0.iter().map(written).collect();
-        values.join("+")
-    });
-    parts.collect::<Vec<_>>().join(",")
+    let mut parts = Vec::new();
+    for part in name.iter_rdn() {
+        let values: Vec<String> = part.iter().map(written).collect();
+        parts.push(values.join("+"));
+    }
+    parts.reverse();
+    parts.join(",")
 }
 
 /// An attribute as RFC 2253 writes it.
@@ -139,6 +140,12 @@ fn shown(name: &GeneralName) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_subject_has_the_keywords_that_kafkas_acls_name() {
+        let subject = "UID=u,CN=a\\, b,OU=ou,O=o,STREET=s,L=l,ST=st,C=DE,DC=org";
+        assert_eq!(whole_name(&subject.parse().unwrap()), subject);
+    }
 
     #[test]
     fn a_serial_number_is_the_same_as_each_tool_prints_it() {

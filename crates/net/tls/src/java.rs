@@ -100,7 +100,8 @@ pub(crate) fn verify_tls12_signature(
 }
 
 fn kind_and_bytes_of_key(der: &CertificateDer<'_>) -> Option<(Vec<u8>, Vec<u8>)> {
-    let key = x509_cert::Certificate::from_der(der).ok()?.tbs_certificate.subject_public_key_info;
+    let certificate = x509_cert::Certificate::from_der(der).ok()?;
+    let key = certificate.tbs_certificate().subject_public_key_info();
     let algorithm = key.algorithm.to_der().ok()?;
     let kind = AnyRef::from_der(&algorithm).ok()?.value().to_vec();
     Some((kind, key.subject_public_key.as_bytes()?.to_vec()))

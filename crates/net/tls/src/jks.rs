@@ -31,7 +31,8 @@ pub(crate) fn read(bytes: &[u8], password: Option<&str>) -> Result<Entries, Stor
 
 /// The key in PKCS#8 form, or `None` if the password is wrong.
 pub(crate) fn decrypt(encrypted: &[u8], password: &str) -> Option<Vec<u8>> {
-    let [_algorithm, data] = <[AnyRef<'_>; 2]>::from_der(encrypted).ok()?;
+    let fields = Vec::<AnyRef<'_>>::from_der(encrypted).ok()?;
+    let [_algorithm, data] = fields[..] else { return None };
     let (salt, rest) = data.value().split_at_checked(DIGEST_BYTES)?;
     let (hidden, check) = rest.split_last_chunk::<DIGEST_BYTES>()?;
     let password = utf16(password);

@@ -204,7 +204,7 @@ fn decrypt(encrypted: &[u8], password: &str) -> Option<Vec<u8>> {
 /// A PKCS#12 store that has only this encrypted key (RFC 7292, section 4).
 fn as_pkcs12(encrypted: &[u8]) -> Option<Vec<u8>> {
     let tagged = |tag: Tag, value: Vec<u8>| Any::new(tag, value).ok()?.to_der().ok();
-    let explicit = Tag::ContextSpecific { constructed: true, number: TagNumber::N0 };
+    let explicit = Tag::ContextSpecific { constructed: true, number: TagNumber(0) };
     let of_kind = |kind: ObjectIdentifier, value: Vec<u8>| {
         tagged(Tag::Sequence, [kind.to_der().ok()?, tagged(explicit, value)?].concat())
     };

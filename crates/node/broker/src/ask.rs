@@ -12,6 +12,7 @@ use futures::future::join_all;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{sync::watch, time::sleep};
 use walrus_admin_parts::node::Missing;
+use walrus_metadata::Malformed;
 use walrus_raft::{LeaderAndTerm, RaftId};
 use walrus_types::NodeId;
 
@@ -101,7 +102,7 @@ pub enum DecodeError {
     #[error(transparent)]
     Json(#[from] serde_json::Error),
     #[error(transparent)]
-    Postcard(#[from] postcard::Error),
+    Postcard(#[from] Malformed),
 }
 
 /// What a handler sends back. Only the response type of a request can be put into it.
@@ -233,14 +234,14 @@ impl Service {
     pub fn decode<T: DeserializeOwned>(self, bytes: &[u8]) -> Result<T, DecodeError> {
         match self.encoding() {
             Encoding::Json => Ok(serde_json::from_slice(bytes)?),
-            Encoding::Postcard => Ok(postcard::from_bytes(bytes)?),
+            Encoding::Postcard => Ok(postcard::from_bytes(bytes).map_err(Malformed::from)?),
         }
     }
 
     fn encode(self, message: &impl Serialize) -> Bytes {
         match self.encoding() {
             Encoding::Json => serde_json::to_vec(message).expect("plain data").into(),
-            Encoding::Postcard => postcard::to_stdvec(message).expect("plain data").into(),
+            Encoding::Postcard => postcard::to_vec(message).expect("plain data").into(),
         }
     }
 
@@ -365,7 +366,7 @@ mod tests {
             (Service::Disk, 13, json),
             (Service::Queue, 14, postcard),
         ] {
-            assert_eq!(postcard::to_stdvec(&service.header()).unwrap(), [number], "{service:?}");
+            assert_eq!(postcard::to_vec(&service.header()).unwrap(), [number], "{service:?}");
             assert_eq!(service.encode(&300_u16), three_hundred, "{service:?}");
         }
     }

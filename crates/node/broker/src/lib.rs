@@ -64,6 +64,8 @@ mod wait;
 mod waiting_events;
 pub mod watchers;
 
+use walrus_deps as _;
+
 pub use broker::{Broker, HeldCursors, Identity, Parts, ServesClients, TopicView};
 pub use start::start;
 pub use walrus_types::internal_topics::{GROUPS_TOPIC, INTERNAL_TOPICS, TRANSACTIONS_TOPIC};

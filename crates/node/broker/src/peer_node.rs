@@ -16,7 +16,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tracing::{debug, info, warn};
-use walrus_metadata::NodeState;
+use walrus_metadata::{Malformed, NodeState};
 use walrus_raft::{Lane, Quorum, RaftId, RaftPeer};
 use walrus_replication::Refusal;
 use walrus_types::{BrokerEpoch, ClusterId, NodeId};
@@ -251,7 +251,7 @@ impl PeerNode {
         body: Bytes,
     ) -> JoinAnswer {
         let (Some(group), Some(cluster)) = (group, cluster) else { return JoinAnswer::NoCluster };
-        match postcard::from_bytes(&body) {
+        match postcard::from_bytes(&body).map_err(Malformed::from) {
             Ok(JoinRequest::Probe) => JoinAnswer::Cluster(cluster),
             Ok(JoinRequest::Join(peer)) if peer.node != from.node => JoinAnswer::Refused(format!(
                 "broker {} cannot request that {} joins",
@@ -433,11 +433,11 @@ async fn ask(
     at: (&str, u16),
     request: &JoinRequest,
 ) -> Result<ClusterId, JoinError> {
-    let body = postcard::to_stdvec(request).expect("a request has only plain data");
+    let body = postcard::to_vec(request).expect("a request has only plain data");
     let how = (Lane::Control, Subject::Join);
     let asked = peers.ask(at, None, how, body.into(), JOIN_MAX).await;
     let (_peer, bytes) = asked.map_err(|why| JoinError::NoAnswer(why.to_string()))?;
-    match postcard::from_bytes(&bytes) {
+    match postcard::from_bytes(&bytes).map_err(Malformed::from) {
         Ok(JoinAnswer::Cluster(cluster)) => Ok(cluster),
         Ok(JoinAnswer::NoCluster) => Err(JoinError::NoCluster),
         Ok(JoinAnswer::Refused(why)) => Err(JoinError::Refused(why)),

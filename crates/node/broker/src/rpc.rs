@@ -19,7 +19,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::{sync::watch, time::sleep};
 use walrus_admin_parts::rack::Cause;
-use walrus_metadata::{Feature, Features, Metadata};
+use walrus_metadata::{Feature, Features, Malformed, Metadata};
 use walrus_raft::{CallError, Lane};
 use walrus_types::{BrokerEpoch, NodeId, Offset, TopicId};
 
@@ -226,12 +226,12 @@ pub async fn answer<F: Future<Output = (Answer, Bytes)>>(
 }
 
 fn join(head: &impl Serialize, rest: &[u8]) -> Bytes {
-    let mut bytes = postcard::to_stdvec(head).expect("plain data");
+    let mut bytes = postcard::to_vec(head).expect("plain data");
     bytes.extend_from_slice(rest);
     bytes.into()
 }
 
-fn split<T: DeserializeOwned>(bytes: &Bytes) -> Result<(T, Bytes), postcard::Error> {
+fn split<T: DeserializeOwned>(bytes: &Bytes) -> Result<(T, Bytes), Malformed> {
     let (head, rest) = postcard::take_from_bytes(bytes)?;
     Ok((head, bytes.slice_ref(rest)))
 }

@@ -15,6 +15,8 @@ mod open;
 mod prefix;
 mod url;
 
+use walrus_deps as _;
+
 pub use bucket::{Bucket, Counts, Listed, Part, Upload};
 pub use error::BucketError;
 pub use open::Access;

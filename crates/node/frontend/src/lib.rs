@@ -46,5 +46,7 @@ pub mod transactions;
 mod unsupported_requests;
 pub mod validation;
 
+use walrus_deps as _;
+
 pub use codes::Refusal;
 pub use frontend::{Frontend, ServesOperators};

@@ -32,7 +32,7 @@ use crate::{
     gate::Gate,
     log::LogStore,
     machine::Machine,
-    message::Response,
+    message::{Candidacy, Response},
     network::Network,
     types::{LeaderId, RaftId, RaftPeer, TypeConfig, Vote},
 };
@@ -153,22 +153,24 @@ impl Elections {
     }
 
     /// Whether this member would grant the vote. Nothing changes.
-    pub(crate) fn pre_vote(&self, request: &VoteRequest<TypeConfig>) -> Response {
+    pub(crate) fn pre_vote(&self, request: &Candidacy) -> Response {
         let is_early = self.timer.lock().rejects_pre_votes(self.now());
         let is_newer = self.log.vote().is_none_or(|own| request.vote >= own);
         let has_log = request.last_log_id >= self.log.state().last_log_id;
         self.response(!is_early && !self.has_quorum() && is_newer && has_log)
     }
 
-    pub(crate) async fn vote(&self, mut request: VoteRequest<TypeConfig>) -> Response {
+    pub(crate) async fn vote(&self, candidacy: Candidacy) -> Response {
         let _ballot = self.ballot.lock().await;
         let is_promised = self.timer.lock().rejects_votes(self.now()) || self.has_quorum();
         // A candidate that the leader itself has chosen does not have to wait.
-        if is_promised && !request.leadership_transfer {
+        if is_promised && !candidacy.is_transfer {
             return self.response(false);
         }
         // This is the only way past openraft's own promise, which lasts for its longest timeout.
-        request.leadership_transfer = true;
+        // If openraft has just accepted a newer leader than the log knows, it rejects the candidate.
+        let mut request = VoteRequest::new(candidacy.vote, candidacy.last_log_id);
+        request.leadership_transfer_from = self.log.vote();
         let began = Instant::now();
         match self.raft.vote(request).await {
             Ok(response) => {
@@ -288,11 +290,11 @@ impl Elections {
         pre_votes.granted.insert(me);
         let own_term = self.log.vote().map_or(0, |vote| vote.leader_id.term);
         let vote = Vote::new(own_term.max(pre_votes.term).saturating_add(1), me);
-        let request = VoteRequest::new(vote, self.log.state().last_log_id);
+        let last_log_id = self.log.state().last_log_id;
+        let request = Candidacy { vote, last_log_id, is_transfer: false };
         for (voter, peer) in voters {
             if pre_votes.asked.insert(voter) {
                 let connection = network.connection(voter, &peer);
-                let request = request.clone();
                 let sent = Instant::now();
                 pre_votes.under_way.spawn(async move {
                     Answer { voter, sent, response: connection.pre_vote(request).await }

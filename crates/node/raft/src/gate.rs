@@ -215,7 +215,7 @@ mod tests {
     }
 
     fn candidate(term: u64, last: Option<LogId>) -> Request {
-        Request::Vote(VoteRequest::new(Vote::new(term, RaftId::from(1)), last))
+        Request::Vote(VoteRequest::new(Vote::new(term, RaftId::from(1)), last).into())
     }
 
     fn heartbeat(term: u64) -> Request {

@@ -5,6 +5,7 @@
 use std::{path::Path, sync::Arc};
 
 use serde::{Deserialize, Serialize};
+use walrus_metadata::Malformed;
 use walrus_storage::disk::Disk;
 use walrus_types::{ClusterId, StorageId};
 
@@ -42,7 +43,7 @@ pub enum IdentityError {
 pub(crate) fn find(disk: &Arc<dyn Disk>, dir: &Path) -> Result<Option<Identity>, FileError> {
     let path = dir.join(NAME);
     let Some(body) = file::read(disk, &path, KIND)? else { return Ok(None) };
-    let identity = postcard::from_bytes(&body);
+    let identity = postcard::from_bytes(&body).map_err(Malformed::from);
     identity.map(Some).map_err(|error| FileError::Damaged { path, what: error.to_string() })
 }
 
@@ -67,7 +68,7 @@ pub(crate) fn check_or_create(
 }
 
 pub(crate) fn write(disk: &Arc<dyn Disk>, dir: &Path, ours: Identity) -> Result<(), FileError> {
-    let body = postcard::to_stdvec(&ours).expect("two ids are plain data");
+    let body = postcard::to_vec(&ours).expect("two ids are plain data");
     let written = file::replace(disk, dir, NAME, KIND, &[&body]);
     written.map_err(|source| FileError::Io { path: dir.join(NAME), source })
 }

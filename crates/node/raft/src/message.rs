@@ -5,18 +5,20 @@
 //!  1  …    postcard of [`Request`] or [`Response`]
 //! ```
 //!
-//! Postcard encodes an enum's variant by its position, so new variants go to the end.
+//! Postcard encodes an enum's variant by its position, so new variants go to the end. The encoding
+//! of openraft's types is part of the protocol too: where openraft has changed one, the type here
+//! keeps the form that released nodes read.
 
 use bytes::Bytes;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use serde::{Deserialize, Serialize};
-use walrus_metadata::Reply;
+use walrus_metadata::{Malformed, Reply};
 
 use crate::types::{
-    Proposal, QuorumStatus, RaftId, RaftPeer, SnapshotMeta, TypeConfig, Vote, as_bytes,
+    LogId, Proposal, QuorumStatus, RaftId, RaftPeer, SnapshotMeta, TypeConfig, Vote, as_bytes,
 };
 
 /// The only version that is written and read.
@@ -27,9 +29,9 @@ pub(crate) enum Request {
     /// AppendEntries of Raft; without entries it is a heartbeat.
     Append(AppendEntriesRequest<TypeConfig>),
     /// RequestVote of Raft.
-    Vote(VoteRequest<TypeConfig>),
+    Vote(Candidacy),
     /// Asks whether the member would grant its vote.
-    PreVote(VoteRequest<TypeConfig>),
+    PreVote(Candidacy),
     /// The whole state, for a member whose next entries are purged from the leader's log.
     Snapshot(SnapshotRequest),
     /// The receiver becomes the leader.
@@ -64,6 +66,22 @@ impl Request {
     }
 }
 
+/// What a candidate asks a voter for.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Candidacy {
+    pub(crate) vote: Vote,
+    pub(crate) last_log_id: Option<LogId>,
+    /// Whether the leader has chosen the candidate as its successor.
+    pub(crate) is_transfer: bool,
+}
+
+impl From<VoteRequest<TypeConfig>> for Candidacy {
+    fn from(request: VoteRequest<TypeConfig>) -> Self {
+        let is_transfer = request.leadership_transfer_from.is_some();
+        Self { vote: request.vote, last_log_id: request.last_log_id, is_transfer }
+    }
+}
+
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct SnapshotPiece {
     /// The position of `part.state` in the whole state.
@@ -84,7 +102,7 @@ pub(crate) struct SnapshotRequest {
 /// The response to a [`Request`]. The names correspond.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Response {
-    Append(AppendEntriesResponse<TypeConfig>),
+    Append(Appended),
     /// Also the response to `PreVote`.
     Vote(VoteResponse<TypeConfig>),
     Snapshot(SnapshotResponse<TypeConfig>),
@@ -99,6 +117,27 @@ pub(crate) enum Response {
     /// The position of the next piece. The response to the last one is `Snapshot`.
     SnapshotWanted(usize),
     ReadIndex(u64),
+}
+
+/// What a member did with the entries of a request.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Appended {
+    All,
+    /// No node sends this. It only holds the position that the later variants are counted from.
+    Part(Option<LogId>),
+    /// Its log does not have the entry before them.
+    Conflict,
+    HigherVote(Vote),
+}
+
+impl From<AppendResult<TypeConfig>> for Appended {
+    fn from(result: AppendResult<TypeConfig>) -> Self {
+        match result {
+            Ok(_last) => Self::All,
+            Err(AppendError::Conflict { .. }) => Self::Conflict,
+            Err(AppendError::HigherVote(vote)) => Self::HigherVote(vote),
+        }
+    }
 }
 
 /// An applied command.
@@ -133,14 +172,15 @@ pub(crate) enum MessageError {
     #[error("the message has version {0}, but this node supports version {VERSION}")]
     Version(u8),
     #[error("the message is malformed: {0}")]
-    Malformed(#[from] postcard::Error),
+    Malformed(#[from] Malformed),
     #[error("the message has {0} trailing bytes")]
     TooLong(usize),
 }
 
 pub(crate) fn encode(message: &impl Serialize) -> Bytes {
-    let bytes = postcard::to_extend(message, vec![VERSION]);
-    Bytes::from(bytes.expect("messages contain only plain data"))
+    let mut bytes = vec![VERSION];
+    postcard::to_extend(message, &mut bytes).expect("messages contain only plain data");
+    Bytes::from(bytes)
 }
 
 /// Reads what [`encode`] wrote.
@@ -149,7 +189,7 @@ pub(crate) fn encode(message: &impl Serialize) -> Bytes {
 pub(crate) fn decode<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Result<T, MessageError> {
     match bytes.split_first() {
         Some((&VERSION, body)) => {
-            let (message, rest) = postcard::take_from_bytes(body)?;
+            let (message, rest) = postcard::take_from_bytes(body).map_err(Malformed::from)?;
             if rest.is_empty() { Ok(message) } else { Err(MessageError::TooLong(rest.len())) }
         }
         Some((version, _)) => Err(MessageError::Version(*version)),
@@ -163,7 +203,7 @@ mod tests {
     use walrus_metadata::Command;
 
     use super::*;
-    use crate::types::{Entry, LeaderId, LogId};
+    use crate::types::{Entry, LeaderId};
 
     fn some_requests() -> Vec<Request> {
         let vote = Vote::new_committed(3, RaftId::from(7));
@@ -182,7 +222,7 @@ mod tests {
                 entries,
                 leader_commit: None,
             }),
-            Request::Vote(VoteRequest::new(vote, Some(log_id(7)))),
+            Request::Vote(VoteRequest::new(vote, Some(log_id(7))).into()),
             Request::Snapshot(SnapshotRequest {
                 vote,
                 meta: SnapshotMeta::default(),
@@ -201,6 +241,21 @@ mod tests {
             let back: Request = decode(&bytes).unwrap();
             assert_eq!(format!("{back:?}"), format!("{request:?}"));
         }
+    }
+
+    #[test]
+    fn votes_and_acknowledgements_have_the_bytes_that_released_nodes_read() {
+        let vote = Vote::new(3, RaftId::from(7));
+        let released_vote = [&[3, 16][..], &7_u128.to_be_bytes(), &[0]].concat();
+        let mut transfer = VoteRequest::new(vote, None);
+        transfer.leadership_transfer_from = Some(Vote::new_committed(2, RaftId::from(8)));
+        let released = [&[VERSION, 1][..], &released_vote, &[0, 1]].concat();
+        assert_eq!(encode(&Request::Vote(transfer.into())), released);
+
+        assert_eq!(encode(&Response::Append(Appended::All)), [VERSION, 0, 0][..]);
+        assert_eq!(encode(&Response::Append(Appended::Conflict)), [VERSION, 0, 2][..]);
+        let released = [&[VERSION, 0, 3][..], &released_vote].concat();
+        assert_eq!(encode(&Response::Append(Appended::HigherVote(vote))), released);
     }
 
     #[test]

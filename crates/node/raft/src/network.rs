@@ -7,7 +7,7 @@ use openraft::{
     errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable},
     network::RPCOption,
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
+        AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest,
         TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
@@ -19,7 +19,7 @@ use walrus_types::planted;
 use crate::{
     gate::Gate,
     log::LogStore,
-    message::{self, Request, Response, SnapshotPiece, SnapshotRequest},
+    message::{self, Appended, Candidacy, Request, Response, SnapshotPiece, SnapshotRequest},
     transport::{CallError, Destination, Lane, Transport},
     types::{RaftId, RaftPeer, Snapshot, TypeConfig, Vote},
 };
@@ -104,10 +104,7 @@ impl Connection {
     }
 
     /// Asks whether the member would grant its vote. `None` if it does not say.
-    pub(crate) async fn pre_vote(
-        &self,
-        request: VoteRequest<TypeConfig>,
-    ) -> Option<VoteResponse<TypeConfig>> {
+    pub(crate) async fn pre_vote(&self, request: Candidacy) -> Option<VoteResponse<TypeConfig>> {
         match self.ask(&Request::PreVote(request), Lane::Control, ANSWER_MAX).await {
             Ok(Response::Vote(answer)) => Some(answer),
             Ok(_) | Err(_) => None,
@@ -160,7 +157,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &mut self,
         mut request: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
+    ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         // openraft names no committed entry until a majority has one of this term. A member that is
         // far behind may be needed for that majority, and only committed entries leave its ring.
         if request.leader_commit.is_none() {
@@ -168,9 +165,18 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         }
         let is_impatient = request.entries.is_empty() && planted::is("late-answers-dropped");
         let limit = if is_impatient { Duration::from_millis(100) } else { ANSWER_MAX };
-        match self.ask(&Request::Append(request), Lane::Control, limit).await? {
-            Response::Append(answer) => Ok(answer),
-            other => Err(self.other(other)),
+        let previous = request.prev_log_id;
+        let last = request.last_log_id();
+        let response = self.ask(&Request::Append(request), Lane::Control, limit).await?;
+        match (response, previous) {
+            (Response::Append(Appended::All), _) => Ok(Ok(last)),
+            (Response::Append(Appended::Conflict), Some(previous)) => {
+                Ok(Err(AppendError::Conflict { log_id: previous, hint: None }))
+            }
+            (Response::Append(Appended::HigherVote(vote)), _) => {
+                Ok(Err(AppendError::HigherVote(vote)))
+            }
+            (other, _) => Err(self.other(other)),
         }
     }
 
@@ -181,7 +187,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         let is_impatient = planted::is("late-votes-dropped");
         let limit = if is_impatient { Duration::from_millis(225) } else { ANSWER_MAX };
-        match self.ask(&Request::Vote(request), Lane::Control, limit).await? {
+        match self.ask(&Request::Vote(request.into()), Lane::Control, limit).await? {
             Response::Vote(answer) => Ok(answer),
             other => Err(self.other(other)),
         }

@@ -453,7 +453,7 @@ fn raft_config() -> Arc<Config> {
         enable_tick: false,
         // For each request, beside the time for its bytes.
         install_snapshot_timeout: 60_000,
-        backoff: "20ms 40ms 80ms ..500ms".into(),
+        backoff: Some("20ms 40ms 80ms ..500ms".into()),
         // A new term commits the entries of earlier ones, so a node never returns older metadata
         // after a restart than before.
         enable_leader_restore: Some(false),

@@ -81,7 +81,7 @@ impl Quorum {
         }
         match request {
             Request::Append(request) => match self.raft.append_entries(request).await {
-                Ok(answer) => Response::Append(answer),
+                Ok(answer) => Response::Append(answer.into()),
                 Err(error) => failed(&error),
             },
             Request::Vote(request) => elections.vote(request).await,

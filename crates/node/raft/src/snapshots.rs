@@ -20,6 +20,7 @@ use std::{
 };
 
 use bytes::Bytes;
+use walrus_metadata::Malformed;
 use walrus_storage::disk::Disk;
 
 use crate::{
@@ -50,7 +51,7 @@ impl Snapshots {
 
     /// Writes a snapshot durably, then deletes old ones. Blocks on the disk.
     pub(crate) fn write(&self, meta: &SnapshotMeta, state: &[u8]) -> io::Result<()> {
-        let meta_bytes = postcard::to_stdvec(meta).map_err(io::Error::other)?;
+        let meta_bytes = postcard::to_vec(meta).map_err(io::Error::other)?;
         let meta_length = u32::try_from(meta_bytes.len()).map_err(io::Error::other)?;
         let body = [&meta_length.to_le_bytes(), &meta_bytes[..], state];
         let index = meta.last_log_id.map_or(0, |log_id| log_id.index);
@@ -97,6 +98,6 @@ fn split(body: &Bytes) -> io::Result<(SnapshotMeta, Bytes)> {
     let (length, rest) = body.split_first_chunk::<4>().ok_or_else(short)?;
     let length = usize::try_from(u32::from_le_bytes(*length)).map_err(io::Error::other)?;
     let meta = rest.get(..length).ok_or_else(short)?;
-    let meta = postcard::from_bytes(meta).map_err(io::Error::other)?;
+    let meta = postcard::from_bytes(meta).map_err(|why| io::Error::other(Malformed::from(why)))?;
     Ok((meta, body.slice(4 + length..)))
 }

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use bytes::Bytes;
-use openraft::{alias, entry::EntryPayload};
+use openraft::{Membership, alias, entry::EntryPayload};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 use walrus_metadata::Reply;
@@ -22,7 +22,7 @@ pub(crate) type LogId = alias::LogIdOf<TypeConfig>;
 pub(crate) type LeaderId = alias::CommittedLeaderIdOf<TypeConfig>;
 pub(crate) type Vote = alias::VoteOf<TypeConfig>;
 pub(crate) type Entry = alias::EntryOf<TypeConfig>;
-pub(crate) type Payload = EntryPayload<Proposal, RaftId, RaftPeer>;
+pub(crate) type Payload = EntryPayload<Proposal, Membership<RaftId, RaftPeer>>;
 pub(crate) type StoredMembership = alias::StoredMembershipOf<TypeConfig>;
 pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<TypeConfig>;
 pub(crate) type Snapshot = alias::SnapshotOf<TypeConfig, Bytes>;

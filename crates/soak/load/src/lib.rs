@@ -39,3 +39,5 @@ pub mod spread;
 pub mod topic;
 pub mod verify;
 pub mod work;
+
+use walrus_deps as _;

@@ -34,6 +34,8 @@ mod scenes;
 mod search;
 mod wal_groups;
 
+use walrus_deps as _;
+
 fn main() -> std::process::ExitCode {
     cli::main()
 }

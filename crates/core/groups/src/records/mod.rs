@@ -72,7 +72,7 @@ impl Record {
             Self::Typed { group, record } => record.encode(group),
             Self::Shelved { key, value } => {
                 let value =
-                    value.as_ref().map(|value| postcard::to_stdvec(value).expect("plain data"));
+                    value.as_ref().map(|value| postcard::to_vec(value).expect("plain data"));
                 (key.encode_as(SHELVED_KIND), value)
             }
             Self::PendingOffset { key, value, .. } => (key.encode(), Some(value.encode())),

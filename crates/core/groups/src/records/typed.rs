@@ -121,7 +121,9 @@ impl TypedRecord {
     pub(super) fn encode(&self, group: &str) -> (Vec<u8>, Option<Vec<u8>>) {
         let mut key = KIND.to_be_bytes().to_vec();
         put_text(&mut key, group);
-        (key, Some(postcard::to_extend(self, VERSION.to_be_bytes().to_vec()).expect("plain data")))
+        let mut value = VERSION.to_be_bytes().to_vec();
+        postcard::to_extend(self, &mut value).expect("plain data");
+        (key, Some(value))
     }
 
     pub(super) fn decode(value: &[u8]) -> Result<Self, DecodeError> {

@@ -36,7 +36,7 @@ pub(crate) fn validate(request: &HeartbeatRequest) -> Result<(), GroupError> {
     if joins && (!has_empty_lists || request.rebalance_timeout_ms < 0) {
         return invalid("a member that joins sends its rebalance timeout and no tasks");
     }
-    let stored = postcard::to_stdvec(&(&request.topology, &request.tags)).expect("plain data");
+    let stored = postcard::to_vec(&(&request.topology, &request.tags)).expect("plain data");
     if stored.len() > MEMBER_BYTES_MAX {
         return Err(GroupError::TooLarge);
     }

@@ -116,7 +116,7 @@ impl StreamsGroup {
     /// without a record. It is positive, which the epoch of a member without a list is not.
     fn endpoints_epoch(&self, tasks_by_endpoint: &BTreeMap<Endpoint, Tasks>) -> i32 {
         let contents = (tasks_by_endpoint, &self.layout.partitions);
-        let hash = hash_64(&postcard::to_stdvec(&contents).expect("plain data"));
+        let hash = hash_64(&postcard::to_vec(&contents).expect("plain data"));
         i32::try_from(hash >> 33).expect("31 bits").max(1)
     }
 

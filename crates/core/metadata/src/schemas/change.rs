@@ -71,7 +71,7 @@ impl SchemaChange {
         let mut current = Vec::new();
         let mut current_bytes = 0;
         for change in changes {
-            let encoded = postcard::to_stdvec(&change).expect("plain data can always be encoded");
+            let encoded = postcard::to_vec(&change).expect("plain data can always be encoded");
             let fits = current_bytes + encoded.len() <= SCHEMA_BYTES_MAX
                 && current.len() < CHANGES_PER_COMMAND_MAX;
             if !fits && !current.is_empty() {

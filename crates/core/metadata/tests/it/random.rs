@@ -358,8 +358,8 @@ fn commands_of_another_version_are_refused_by_name() {
         // Version 1 was never released.
         (|b| b[0] = 1, "format version 1 is not supported: this walrusd reads 2 to 3"),
         (|b| b.push(0), "1 bytes follow the end of the value"),
-        (|b| b.truncate(9), "malformed: Hit the end of buffer, expected more data"),
-        (Vec::clear, "malformed: Hit the end of buffer, expected more data"),
+        (|b| b.truncate(9), "malformed: the bytes end in the middle of a value"),
+        (Vec::clear, "malformed: the bytes end in the middle of a value"),
     ];
     for (change, expected) in cases {
         let mut changed = bytes.clone();

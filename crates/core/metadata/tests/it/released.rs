@@ -83,7 +83,7 @@ fn a_cluster_of_the_first_level_writes_what_the_released_version_wrote() {
         let bytes = command.encode();
         assert_eq!(Command::decode(&bytes).as_ref(), Ok(&command));
         let reply: Reply = apply(&mut state, &command);
-        let reply = postcard::to_stdvec(&reply).unwrap();
+        let reply = postcard::to_vec(&reply).unwrap();
         found += &format!("command {}\nreply {}\n", hex(&bytes), hex(&reply));
     }
     found += &format!("snapshot {}\n", hex(&state.encode()));

@@ -102,7 +102,7 @@ impl Site {
     /// Another leader loads the queue from its stored bytes.
     fn fail_over(&mut self) {
         let stored = Stored::unclaimed(self.queue.save(&self.now));
-        let bytes = postcard::to_extend(&stored, Vec::new()).unwrap();
+        let bytes = postcard::to_vec(&stored).unwrap();
         let loaded: Stored = postcard::from_bytes(&bytes).unwrap();
         assert_eq!(loaded, stored);
         self.queue = Queue::load(&loaded.saved, &self.now);
@@ -254,7 +254,7 @@ fn each_failure_is_resent_exactly_once_in_any_order_of_plans_and_failovers() {
 fn a_queue_without_resent_letters_keeps_the_bytes_of_released_versions() {
     let stored = Stored::unclaimed(Saved::starting(Offset(5), Epoch(3), TimestampMs(4)));
     let released = [6, 8, 10, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
-    assert_eq!(postcard::to_extend(&stored, Vec::new()).unwrap(), released);
+    assert_eq!(postcard::to_vec(&stored).unwrap(), released);
     assert_eq!(postcard::from_bytes(&released), Ok(stored));
 }
 

@@ -9,7 +9,7 @@ use walrus_controller::{
     liveness::{Answer, Heartbeat},
     placement::Fullness,
 };
-use walrus_metadata::{Feature, FeatureLevel, Placement, Reason};
+use walrus_metadata::{Feature, FeatureLevel, Malformed, Placement, Reason};
 use walrus_replication::isr::{LagReport, Published};
 use walrus_types::{Epoch, NodeId, TimestampMs, TopicPartition};
 
@@ -166,7 +166,7 @@ pub struct Order {
 pub struct Orders(pub Vec<Order>);
 
 pub fn encode<T: Serialize>(message: &T) -> Bytes {
-    Bytes::from(postcard::to_stdvec(message).expect("a message has only plain data"))
+    Bytes::from(postcard::to_vec(message).expect("a message has only plain data"))
 }
 
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, PeerError> {
@@ -174,7 +174,7 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, PeerError> {
         // A broker that is starting answers with an empty frame; no message is empty.
         return Err(PeerError::not_ready("the broker is still starting"));
     }
-    match postcard::take_from_bytes(bytes) {
+    match postcard::take_from_bytes(bytes).map_err(Malformed::from) {
         Ok((message, [])) => Ok(message),
         Ok((_, rest)) => {
             Err(PeerError::Failed(format!("malformed: {} bytes too many", rest.len())))

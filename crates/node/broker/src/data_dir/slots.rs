@@ -95,7 +95,7 @@ impl SlotFile {
     }
 
     fn encode<T: Serialize>(self, sequence: u64, value: &T) -> io::Result<Vec<u8>> {
-        let body = postcard::to_stdvec(value).map_err(io::Error::other)?;
+        let body = postcard::to_vec(value).map_err(io::Error::other)?;
         if HEAD_BYTES + body.len() > self.slot_bytes {
             return Err(io::Error::other(format!("{} bytes do not fit into a slot", body.len())));
         }

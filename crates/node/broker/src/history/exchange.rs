@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
 use walrus_controller::history::{Mark, meets_every_majority};
 use walrus_host::spawn_blocking;
-use walrus_metadata::{Feature, limits::NODES_MAX};
+use walrus_metadata::{Feature, Malformed, limits::NODES_MAX};
 use walrus_raft::{Lane, Progress, QuorumMember, RaftId, RaftPeer, Standing};
 use walrus_types::{NodeId, ReplicaId, StorageId};
 
@@ -124,7 +124,8 @@ impl History {
         let (_, bytes) =
             self.peers.ask(at, Some(storage), how, self.note_for(storage), limit).await?;
         // The response of a node that has not opened its disks is empty.
-        postcard::from_bytes(&bytes).map(Some).map_err(|why| CallError::NoAnswer(why.to_string()))
+        let note = postcard::from_bytes(&bytes).map_err(Malformed::from);
+        note.map(Some).map_err(|why| CallError::NoAnswer(why.to_string()))
     }
 
     fn note_for(&self, receiver: StorageId) -> Bytes {
@@ -137,7 +138,7 @@ impl History {
         let past = state.marks.past.clone();
         let remembers = state.remembered.get(&receiver).copied();
         let note = Note { process: self.process, past, doubt, standing, remembers };
-        postcard::to_stdvec(&note).expect("a note has only plain data").into()
+        postcard::to_vec(&note).expect("a note has only plain data").into()
     }
 
     fn receive(&self, from: ReplicaId, note: Note) {

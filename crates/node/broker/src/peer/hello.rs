@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use walrus_metadata::FeatureLevel;
+use walrus_metadata::{FeatureLevel, Malformed};
 use walrus_raft::Lane;
 use walrus_types::{BrokerEpoch, ClusterId, NodeId, StorageId};
 
@@ -38,7 +38,7 @@ impl PeerIdentity {
     }
 
     /// Adds the feature level from the bytes after a hello or welcome.
-    fn with_rest(self, rest: &[u8]) -> Result<Self, postcard::Error> {
+    fn with_rest(self, rest: &[u8]) -> Result<Self, Malformed> {
         if rest.is_empty() {
             return Ok(Self { level: FeatureLevel::FIRST, ..self });
         }
@@ -109,18 +109,20 @@ impl HelloRefusal {
 
 impl Hello {
     pub fn encode(&self) -> Bytes {
-        let bytes = postcard::to_stdvec(&(self, self.from.knows()));
+        let bytes = postcard::to_vec(&(self, self.from.knows()));
         Bytes::from(bytes.expect("a hello has only plain data"))
     }
 
     /// Decodes a hello of this protocol version.
     pub fn decode(bytes: &[u8]) -> Result<Self, HelloRefusal> {
-        let malformed = |why: postcard::Error| HelloRefusal::Malformed(why.to_string());
-        let (given, _) = postcard::take_from_bytes::<u16>(bytes).map_err(malformed)?;
+        let malformed = |why: Malformed| HelloRefusal::Malformed(why.to_string());
+        let (given, _) =
+            postcard::take_from_bytes::<u16>(bytes).map_err(|why| malformed(why.into()))?;
         if given != PROTOCOL {
             return Err(HelloRefusal::OtherProtocol { ours: PROTOCOL, given });
         }
-        let (hello, rest) = postcard::take_from_bytes::<Self>(bytes).map_err(malformed)?;
+        let (hello, rest) =
+            postcard::take_from_bytes::<Self>(bytes).map_err(|why| malformed(why.into()))?;
         Ok(Self { from: hello.from.with_rest(rest).map_err(malformed)?, ..hello })
     }
 }
@@ -130,13 +132,13 @@ pub(crate) type Welcome = Result<PeerIdentity, HelloRefusal>;
 
 pub(crate) fn encode_welcome(welcome: &Welcome) -> Bytes {
     let bytes = match welcome {
-        Ok(here) => postcard::to_stdvec(&(welcome, here.knows())),
-        Err(_) => postcard::to_stdvec(welcome),
+        Ok(here) => postcard::to_vec(&(welcome, here.knows())),
+        Err(_) => postcard::to_vec(welcome),
     };
     Bytes::from(bytes.expect("a welcome has only plain data"))
 }
 
-pub(crate) fn decode_welcome(bytes: &[u8]) -> Result<Welcome, postcard::Error> {
+pub(crate) fn decode_welcome(bytes: &[u8]) -> Result<Welcome, Malformed> {
     match postcard::take_from_bytes::<Welcome>(bytes)? {
         (Ok(there), rest) => there.with_rest(rest).map(Ok),
         (refused @ Err(_), _) => Ok(refused),

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use tokio::{sync::oneshot, time::Instant};
 use tracing::{error, warn};
 use walrus_controller::seal::Report;
-use walrus_metadata::{Leader, Metadata};
+use walrus_metadata::{Leader, Malformed, Metadata};
 use walrus_replication::{FenceAnswer, Fences, Held, NoAnswer, Writer};
 use walrus_storage::{
     segment::Segment,
@@ -45,6 +45,7 @@ const FLUSHES_MAX: usize = 4;
 pub(super) fn restore(store: &Stores) -> Fences {
     let Some(record) = store.first().control(FENCES) else { return Fences::default() };
     let found: Vec<Writer> = postcard::from_bytes(&record)
+        .map_err(Malformed::from)
         .unwrap_or_else(|why| panic!("cannot read the fence records on this disk: {why}"));
     Fences::restore(found)
 }
@@ -104,7 +105,7 @@ impl Replicas {
                 // Under the lock, so that the records are in the order of the fences.
                 let fences = self.fences.write();
                 let writers: Vec<Writer> = fences.records().collect();
-                let record = postcard::to_stdvec(&writers).expect("a fence has only plain data");
+                let record = postcard::to_vec(&writers).expect("a fence has only plain data");
                 let done = Box::new(move |outcome: Result<_, walrus_storage::wal::WalFailed>| {
                     // The caller may have been cancelled.
                     drop(tell.send(outcome.map(drop).map_err(PeerError::failed)));

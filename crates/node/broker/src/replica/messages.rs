@@ -7,7 +7,7 @@ use bytes::{BufMut as _, Bytes, BytesMut};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tracing::debug;
 use walrus_controller::seal::Report;
-use walrus_metadata::Digest;
+use walrus_metadata::{Digest, Malformed};
 use walrus_replication::{Held, ReplicaId, Writer};
 use walrus_types::{Offset, SegmentId, StorageId};
 
@@ -114,7 +114,7 @@ pub enum Wanted {
 }
 
 pub fn encode(message: &impl Serialize) -> Bytes {
-    Bytes::from(postcard::to_stdvec(message).expect("a message has only plain data"))
+    Bytes::from(postcard::to_vec(message).expect("a message has only plain data"))
 }
 
 /// Reads what [`encode`] wrote.
@@ -125,7 +125,8 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, PeerError> {
     if bytes.is_empty() {
         return Err(PeerError::not_ready("the broker is not ready yet"));
     }
-    postcard::from_bytes(bytes).map_err(|why| PeerError::Failed(format!("malformed: {why}")))
+    let message = postcard::from_bytes(bytes).map_err(Malformed::from);
+    message.map_err(|why| PeerError::Failed(format!("malformed: {why}")))
 }
 
 /// The bytes of a reply: none for [`PeerError::NotReady`].
@@ -202,7 +203,7 @@ mod tests {
     fn reports_keep_the_numbers_that_released_nodes_send() {
         for (report, number) in [(Report::Sealed, 3_u8), (Report::Error, 4), (Report::NoReplica, 5)]
         {
-            assert_eq!(postcard::to_stdvec(&report).unwrap(), [number], "{report:?}");
+            assert_eq!(postcard::to_vec(&report).unwrap(), [number], "{report:?}");
         }
     }
 

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use tracing::{debug, warn};
 use walrus_admin_parts::scrub::{DamageKind, DamagedSegment};
+use walrus_metadata::Malformed;
 use walrus_types::{Offset, SegmentId, planted};
 
 use crate::Broker;
@@ -44,7 +45,8 @@ impl Remembered {
         if planted::is("damage-forgotten") {
             return Self::default();
         }
-        let remembered: Self = postcard::from_bytes(&record).unwrap_or_else(|why| {
+        let decoded = postcard::from_bytes(&record).map_err(Malformed::from);
+        let remembered: Self = decoded.unwrap_or_else(|why| {
             warn!(%why, "cannot read which segments were damaged before this start; all are checked");
             Self { segments: Vec::new(), has_more: true }
         });
@@ -97,7 +99,7 @@ impl Remembered {
         if now == *self {
             return;
         }
-        let record = Bytes::from(postcard::to_stdvec(&now).expect("the list has only plain data"));
+        let record = Bytes::from(postcard::to_vec(&now).expect("the list has only plain data"));
         match broker.store.first().put_control(DAMAGED, record, Box::new(|_durable_soon| {})) {
             Ok(()) => *self = now,
             Err(why) => debug!(%why, "cannot store the list of damaged segments now; will retry"),
@@ -119,7 +121,7 @@ mod tests {
         let last = Offset(i64::MAX);
         let id = SegmentId { partition, base: last, epoch: Epoch(i32::MAX), revision: u32::MAX };
         let segments = vec![(id, Found::Records { from: last, to: last }); REMEMBERED_MAX];
-        let bytes = postcard::to_stdvec(&Remembered { segments, has_more: true }).unwrap();
+        let bytes = postcard::to_vec(&Remembered { segments, has_more: true }).unwrap();
         assert!(bytes.len() <= CONTROL_BYTES_MAX, "{} bytes", bytes.len());
     }
 }

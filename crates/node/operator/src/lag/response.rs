@@ -85,7 +85,7 @@ mod tests {
             (Response::<RECORDS, u8>(Ok(9)), &b"\x04\x09"[..]),
             (Response(Err(Unavailable::because("no"))), b"\x03\x02no"),
         ] {
-            assert_eq!(postcard::to_stdvec(&response).unwrap(), released);
+            assert_eq!(postcard::to_vec(&response).unwrap(), released);
             assert_eq!(postcard::from_bytes(released), Ok(response));
         }
     }
@@ -93,7 +93,7 @@ mod tests {
     #[test]
     fn a_document_is_sent_as_a_string() {
         let response = Response::<DOCUMENT, _>(Json::of(&[1, 2]).map(Some));
-        assert_eq!(postcard::to_stdvec(&response).unwrap(), b"\x02\x01\x05[1,2]");
+        assert_eq!(postcard::to_vec(&response).unwrap(), b"\x02\x01\x05[1,2]");
     }
 
     #[test]

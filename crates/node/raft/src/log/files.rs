@@ -4,6 +4,7 @@
 use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 
 use openraft::entry::RaftEntry as _;
+use walrus_metadata::Malformed;
 use walrus_storage::disk::Disk;
 
 use crate::{
@@ -24,7 +25,7 @@ pub(super) struct EntryFiles {
 impl EntryFiles {
     pub(super) fn write(&self, last: u64, entries: &[Entry]) -> io::Result<()> {
         let name = file::numbered(PREFIX, last);
-        let body = postcard::to_stdvec(entries).map_err(io::Error::other)?;
+        let body = postcard::to_vec(entries).map_err(io::Error::other)?;
         let written = file::replace(&self.disk, &self.dir, &name, KIND, &[&body]);
         written.map_err(|source| FileError::Io { path: self.dir.join(name), source }.into())
     }
@@ -49,7 +50,7 @@ impl EntryFiles {
     fn read_one(&self, path: PathBuf) -> Result<Vec<Entry>, FileError> {
         let Some(body) = file::read(&self.disk, &path, KIND)? else { return Ok(Vec::new()) };
         postcard::from_bytes(&body)
-            .map_err(|why| FileError::Damaged { path, what: why.to_string() })
+            .map_err(|why| FileError::Damaged { path, what: Malformed::from(why).to_string() })
     }
 
     /// Deletes the files that have no entry after `index`.

@@ -23,6 +23,7 @@ use std::io;
 use bytes::Bytes;
 use openraft::entry::RaftEntry as _;
 use uuid::Uuid;
+use walrus_metadata::Malformed;
 use walrus_storage::wal::{self, EntryHead, KIND_FIRST, Replayed, ReplayedBody};
 
 use crate::types::{Entry, LeaderId, LogId, Payload, Proposal, RaftId, Vote};
@@ -62,7 +63,7 @@ pub(super) fn log(entry: &Entry, committed: Option<u64>) -> wal::Entry {
         Payload::Blank => (BLANK, Bytes::new()),
         Payload::Normal(Proposal(bytes)) => (COMMAND, bytes.clone()),
         Payload::Membership(membership) => {
-            let bytes = postcard::to_stdvec(membership).expect("a membership is plain data");
+            let bytes = postcard::to_vec(membership).expect("a membership is plain data");
             (MEMBERSHIP, Bytes::from(bytes))
         }
     };
@@ -73,7 +74,7 @@ pub(super) fn log(entry: &Entry, committed: Option<u64>) -> wal::Entry {
 }
 
 pub(super) fn vote(vote: &Vote) -> wal::Entry {
-    bare(VOTE, &postcard::to_stdvec(vote).expect("a vote is plain data"))
+    bare(VOTE, &postcard::to_vec(vote).expect("a vote is plain data"))
 }
 
 pub(super) fn truncate_from(index: u64) -> wal::Entry {
@@ -91,7 +92,7 @@ pub(super) fn filed_to(index: u64) -> wal::Entry {
 }
 
 pub(super) fn rewritten(entries: &[Entry]) -> wal::Entry {
-    let body = postcard::to_stdvec(entries).expect("entries are plain data");
+    let body = postcard::to_vec(entries).expect("entries are plain data");
     wal::Entry { kind: REWRITTEN, head: EntryHead::new(&[]), body: Bytes::from(body) }
 }
 
@@ -117,7 +118,7 @@ pub(super) fn read(replayed: &Replayed<'_>) -> io::Result<Record> {
             }
         }
         VOTE => {
-            let (vote, rest) = postcard::take_from_bytes(head).map_err(invalid)?;
+            let (vote, rest) = postcard::take_from_bytes(head).map_err(malformed)?;
             head = rest;
             Record::Vote(vote)
         }
@@ -126,7 +127,7 @@ pub(super) fn read(replayed: &Replayed<'_>) -> io::Result<Record> {
         FILED => Record::FiledTo(take_u64(&mut head)?),
         REWRITTEN => match replayed.body {
             ReplayedBody::Intact(body) => {
-                Record::Rewritten(postcard::from_bytes(body).map_err(invalid)?)
+                Record::Rewritten(postcard::from_bytes(body).map_err(malformed)?)
             }
             ReplayedBody::Damaged { .. } => Record::LostRewritten,
         },
@@ -148,7 +149,7 @@ fn read_payload(payload: u8, body: &Bytes) -> io::Result<Payload> {
         BLANK => Ok(Payload::Blank),
         // A copy, because a slice would keep the whole WAL group in memory.
         COMMAND => Ok(Payload::Normal(Proposal(Bytes::copy_from_slice(body)))),
-        MEMBERSHIP => postcard::from_bytes(body).map(Payload::Membership).map_err(invalid),
+        MEMBERSHIP => postcard::from_bytes(body).map(Payload::Membership).map_err(malformed),
         other => Err(invalid(format!(
             "the metadata log has an entry of unknown kind {other}; was it written by a newer version?"
         ))),
@@ -178,6 +179,10 @@ fn take<'a, const N: usize>(from: &mut &'a [u8]) -> io::Result<&'a [u8; N]> {
         .ok_or_else(|| invalid("a record of the metadata log is truncated"))?;
     *from = rest;
     Ok(bytes)
+}
+
+fn malformed(why: impl Into<Malformed>) -> io::Error {
+    invalid(why.into())
 }
 
 fn invalid(what: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
