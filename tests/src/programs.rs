@@ -2,12 +2,13 @@
 
 use std::{
     collections::BTreeMap,
-    path::{Path, PathBuf},
-    process::Command,
+    path::PathBuf,
+    process::{Command, Stdio},
     sync::{Mutex, PoisonError},
 };
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Result, bail};
+use serde_json::Value;
 use walrus_testing::process;
 
 /// A command for a program of this checkout, to be run with [`process::run`].
@@ -39,9 +40,6 @@ fn build(name: &str) -> Result<PathBuf> {
     if let Some(path) = std::env::var_os(name.to_uppercase().replace('-', "_")) {
         return Ok(path.into());
     }
-    let test = std::env::current_exe()?;
-    // …/<profile>/deps/<test>: the programs lie beside `deps`.
-    let profile = test.parent().and_then(Path::parent).context("a test has a target folder")?;
     let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     // Cargo describes the test's package in these. Build scripts watch them, so cargo
     // would build their crates, and all that uses those, again for each package that has such a test.
@@ -52,12 +50,20 @@ fn build(name: &str) -> Result<PathBuf> {
         }
     }
     cargo.args(["build", "--quiet", "--locked", "--package", name, "--bin", name]);
-    if profile.file_name().is_some_and(|name| name == "release") {
+    cargo.arg("--message-format=json-render-diagnostics");
+    if !cfg!(debug_assertions) {
         cargo.arg("--release");
     }
-    let status = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).status()?;
-    if !status.success() {
+    let output = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).stderr(Stdio::inherit()).output()?;
+    if !output.status.success() {
         bail!("{name} cannot be built");
     }
-    Ok(profile.join(name))
+    // Only cargo knows the layout of its directories, which differs between its versions.
+    for line in String::from_utf8(output.stdout)?.lines() {
+        let message: Value = serde_json::from_str(line)?;
+        if let Some(path) = message["executable"].as_str() {
+            return Ok(path.into());
+        }
+    }
+    bail!("cargo has built {name}, but does not say where it is")
 }
