@@ -61,9 +61,9 @@ impl Quorum {
         // Cloned at once, because a held borrow blocks openraft.
         let metrics = self.raft.metrics().borrow_watched().clone();
         let membership = metrics.membership_config.membership();
-        // Between the two steps of a change, Raft needs a majority of the old and of the new
-        // voters. A new voter does not count before the second step. Otherwise callers would take
-        // the quorum for safer than it is, and would not finish a change that its leader left
+        // Replacing a voter takes two steps. Between them, Raft needs a majority of the old and of
+        // the new voters. A new voter does not count before the second step. Otherwise callers would
+        // take the quorum for safer than it is, and would not finish a change that its leader left
         // unfinished.
         let votes =
             |id: &RaftId| membership.get_joint_config().iter().all(|voters| voters.contains(id));
@@ -321,9 +321,12 @@ impl Quorum {
 fn refused(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> NotProposed {
     match error {
         RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => NotProposed::NotLeader,
-        // A change has two steps, and another change came before or between them.
+        // Another change is in progress, or a new leader has not committed its first entry yet.
         RaftError::APIError(
-            ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_))
+            ClientWriteError::ChangeMembershipError(
+                ChangeMembershipError::InProgress(_)
+                | ChangeMembershipError::UncommittedLeaderLog(_),
+            )
             | ClientWriteError::PreconditionFailed(_),
         ) => NotProposed::Full,
         RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => {
@@ -332,5 +335,21 @@ fn refused(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> NotPro
         RaftError::APIError(ClientWriteError::LogEntryDiscarded(_)) | RaftError::Fatal(_) => {
             NotProposed::Unknown
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use openraft::errors::UncommittedLeaderLog;
+
+    use super::*;
+    use crate::types::{LeaderId, LogId};
+
+    #[test]
+    fn a_change_that_reaches_a_leader_before_its_first_commit_may_be_tried_again() {
+        let leader_log_id = LogId::new(LeaderId { term: 2, node_id: RaftId::from(1) }, 7);
+        let early = UncommittedLeaderLog { committed: None, leader_log_id };
+        let error = RaftError::APIError(ClientWriteError::ChangeMembershipError(early.into()));
+        assert!(matches!(refused(error), NotProposed::Full));
     }
 }

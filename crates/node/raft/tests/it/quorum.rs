@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use walrus_controller::liveness::vote_lease_ms;
 use walrus_metadata::{Command, ConfigResource, FeatureLevel, Reply, SetConfigs, features};
-use walrus_raft::{MembershipError, ProposeError, QuorumMember, RaftConfig, RaftPeer};
+use walrus_raft::{MembershipError, ProposeError, RaftConfig, RaftPeer};
 use walrus_types::limits::VOTERS_MAX;
 
 use crate::{
@@ -214,7 +214,7 @@ fn changes_of_members_that_meet_are_made_one_after_the_other() {
     let second = others.next().unwrap();
     let life = group.life(leader);
     let members = life.node.quorum();
-    // Each change is two entries, and these fall between each other's.
+    // Each removal is two entries, and these fall between each other's.
     let made = life.runtime.block_on(async {
         tokio::join!(
             members.remove(id(first)),
@@ -226,35 +226,40 @@ fn changes_of_members_that_meet_are_made_one_after_the_other() {
     assert_eq!(members.members().len(), 3);
 }
 
-/// A change of the voters is two entries. Between them the old voters are needed, too.
+/// Replacing a voter takes two entries. Between them the old voters are needed, too.
 #[test]
 fn a_member_counts_as_a_voter_once_the_group_can_lose_another_for_it() {
     for leader_dies in [false, true] {
-        let mut group = Quorum::of(2, quick());
+        let mut group = Quorum::of(3, quick());
         group.life(1).propose(&register(1)).unwrap();
-        group.start(3);
-        group.admit(3);
+        group.start(4);
+        group.admit(4);
         group.eventually("a leader", |group| group.leader().is_some());
         let leader = group.leader().unwrap();
-        let other = 3 - leader;
-        group.isolate(other);
+        let replaced = leader % 3 + 1;
+        let staying = replaced % 3 + 1;
+        group.isolate(replaced);
+        group.isolate(staying);
         let life = group.life(leader);
         let members = life.node.quorum();
-        let votes =
-            |members: Vec<QuorumMember>| members.iter().filter(|member| member.votes).count();
-        let stuck = life.runtime.block_on(async {
-            tokio::time::timeout(Duration::from_millis(300), members.promote(id(3))).await
-        });
+        let swap = members.swap(id(replaced), id(4));
+        let stuck = life
+            .runtime
+            .block_on(async { tokio::time::timeout(Duration::from_millis(300), swap).await });
         assert!(stuck.is_err(), "{stuck:?}");
-        assert_eq!(votes(members.members()), 2);
+        let new = members.members().into_iter().find(|member| member.id == id(4)).unwrap();
+        assert!(new.is_changing && !new.votes, "{new:?}");
         if leader_dies {
             group.kill(leader);
             group.start(leader);
         }
         group.heal();
-        group.promote(3);
-        group.kill(other);
-        make(&group, 3, 1).unwrap();
+        group.eventually("the swap", |group| {
+            let Some(life) = group.leader().map(|leader| group.life(leader)) else { return false };
+            life.runtime.block_on(life.node.quorum().swap(id(replaced), id(4))).is_ok()
+        });
+        group.kill(staying);
+        make(&group, 4, 1).unwrap();
     }
 }
 
