@@ -415,7 +415,11 @@ impl Plan<'_> {
             }
         }
         let (_, step) = best?;
-        Some((self.spreads_topic(self.segments[step.at].partition.topic, from, to), step))
+        let chosen = &self.segments[step.at];
+        if chosen.target == 1 && !self.is_worth_a_copy(chosen.partition.topic, from, to) {
+            return None;
+        }
+        Some((self.spreads_topic(chosen.partition.topic, from, to), step))
     }
 
     /// The replicas with which `to` can lead a segment. A preferred leader gives way only to another.

@@ -6,10 +6,10 @@
 
 use std::cmp::Reverse;
 
-use walrus_types::NodeId;
+use walrus_types::{NodeId, TopicId};
 
 use super::{Cause, LedSegment, Plan, Step, exchange};
-use crate::placement::{FOLLOWED_WHOLE_MAX, must_follow};
+use crate::placement::{FOLLOWED_WHOLE_MAX, Node, must_follow};
 
 /// Which exchanges may have sealed segments copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,6 +90,36 @@ impl Plan<'_> {
     /// Whether a node clearly lacks its share, although stand-ins distort the numbers.
     fn is_new(&self, node: NodeId) -> bool {
         !self.awaited.contains(&node) && self.nodes.at(node).held < self.mean_of_replicas() / 2
+    }
+
+    /// Whether `from` leads too many partitions or `to` too few, of all or of this topic, whichever
+    /// replicas lead. Only that is worth the copy of a single replica. The present numbers of
+    /// leaderships are not enough, because a restart changes them.
+    pub(super) fn is_worth_a_copy(&self, topic: TopicId, from: NodeId, to: NodeId) -> bool {
+        self.is_uneven_for_good(from, to, |_any| true)
+            || self.is_uneven_for_good(from, to, |other| other == topic)
+    }
+
+    fn is_uneven_for_good(
+        &self,
+        from: NodeId,
+        to: NodeId,
+        counts: impl Fn(TopicId) -> bool,
+    ) -> bool {
+        let mut leaderships = 0_usize;
+        let mut must_lead = 0;
+        let mut can_lead = 0;
+        for segment in &self.segments {
+            let is_led_by_able = self.nodes.get(segment.leader).is_some_and(Node::takes_leases);
+            if is_led_by_able && !segment.rotates() && counts(segment.partition.topic) {
+                let has = |id| segment.replicas.iter().any(|replica| replica.node == id);
+                leaderships += 1;
+                must_lead += usize::from(segment.target == 1 && has(from));
+                can_lead += usize::from(has(to));
+            }
+        }
+        let able = self.nodes.iter().filter(|node| node.takes_leases()).count();
+        must_lead > leaderships.div_ceil(able) || can_lead < leaderships / able
     }
 
     /// Whether a step takes a replica from a node that has no more of them than `to`.

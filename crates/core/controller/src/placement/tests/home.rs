@@ -98,6 +98,14 @@ fn nothing_is_copied_while_leaders_can_move_for_free_or_a_partition_is_away_from
 }
 
 #[test]
+fn nothing_is_copied_for_leaderships_that_a_restart_has_left_uneven() {
+    // Before node 3 restarted, it led one partition more, and node 1 one fewer.
+    let open = ["1*", "1*", "1* 2", "2*", "2* 3", "3*"];
+    let partitions = open.map(|open| stored(open, &[&open.replace('*', "")], "", 9));
+    assert_eq!(rolls("1 2 3", &partitions), [""; 0]);
+}
+
+#[test]
 fn while_nodes_stand_in_only_a_new_node_gets_replicas() {
     let mut partitions: Vec<_> = (0..4).map(|_| stored("1* 2 4", &["1 2 3"], "1 2 3", 9)).collect();
     partitions.extend((0..4).map(|_| stored("1 2* 5", &["1 2 5"], "", 9)));
