@@ -86,6 +86,7 @@ pub(super) struct Model {
 
 impl Model {
     pub(super) fn take(&mut self, blow: &Blow<'_>) {
+        self.void.extend(left_in_logs(blow));
         let before = self.with_copies(&blow.before, blow.metadata);
         let places: BTreeSet<_> = blow.before.iter().map(|found| &found.place).collect();
         // The damage has altered these batches outside their checksum, or has put them there.
@@ -304,6 +305,42 @@ fn released_unawares(blow: &Blow<'_>) -> Vec<Place> {
         }
     }
     places
+}
+
+/// The copies in the log of a node that has given their sealed segment to other nodes, and has
+/// already deleted its file.
+fn left_in_logs(blow: &Blow<'_>) -> Vec<Place> {
+    let mut holders: BTreeMap<Mark, BTreeSet<NodeId>> = BTreeMap::new();
+    for Found { place, marks } in &blow.before {
+        for node in holders_of_sealed(place, blow.metadata) {
+            for mark in marks {
+                holders.entry(*mark).or_default().insert(node);
+            }
+        }
+    }
+    let mut places = Vec::new();
+    for Found { place, marks } in blow.before.iter().filter(|found| found.place.is_in_log()) {
+        let is_elsewhere = |mark: &Mark| {
+            holders.get(mark).zip(place.node).is_some_and(|(nodes, node)| !nodes.contains(&node))
+        };
+        if marks.iter().any(is_elsewhere) {
+            tracing::info!(?place, "a log has a batch of a segment that its node no longer stores");
+            places.push(place.clone());
+        }
+    }
+    places
+}
+
+/// The nodes that store the sealed segment in this file; none if it is another file.
+fn holders_of_sealed(place: &Place, metadata: &Metadata) -> Vec<NodeId> {
+    for (partition, chain) in metadata.partitions() {
+        for (key, sealed) in chain.sealed() {
+            if place.path.ends_with(segment_file(key.of(partition), "log")) {
+                return sealed.replicas.iter().map(|replica| replica.node).collect();
+            }
+        }
+    }
+    Vec::new()
 }
 
 /// Whether the node may delete this file, because the metadata has its records elsewhere.
