@@ -149,9 +149,19 @@ impl Source {
 
     /// Reads the metadata of the source, unless another caller has just done so.
     pub async fn contact(&self, broker: &Broker) -> Contacted {
+        self.contact_within(broker, CONTACT_EVERY).await
+    }
+
+    /// Reads the metadata of the source. A command needs that, because an operator may have changed
+    /// the source a moment ago.
+    pub async fn contact_now(&self, broker: &Broker) -> Contacted {
+        self.contact_within(broker, Duration::ZERO).await
+    }
+
+    async fn contact_within(&self, broker: &Broker, age_max: Duration) -> Contacted {
         let mut last = self.last_contact.lock().await;
         let previous = match last.clone() {
-            Some((at, result)) if at.elapsed() < CONTACT_EVERY => return result,
+            Some((at, result)) if at.elapsed() < age_max => return result,
             Some((_, result)) => result.ok(),
             None => None,
         };

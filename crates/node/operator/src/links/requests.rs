@@ -262,7 +262,7 @@ impl<'a> Planner<'a> {
     /// Contacts the source, and gives up before the caller does. Otherwise the caller would blame
     /// this cluster for a source that is frozen.
     pub(super) async fn contact(&self, source: &Source) -> Result<Arc<Contact>, ApiError> {
-        let contacted = timeout(CONTACT_MAX, source.contact(&self.operator.broker)).await;
+        let contacted = timeout(CONTACT_MAX, source.contact_now(&self.operator.broker)).await;
         let silent = |_elapsed| {
             refusal(format!("the source of link {} does not respond", source.name))
                 .hint("walrusctl link status")
