@@ -1,6 +1,6 @@
 //! A placement by hand lasts, and Metadata shows Kafka's tools where the records are.
 
-use std::{collections::BTreeSet, thread::sleep, time::Duration};
+use std::{collections::BTreeSet, fs, thread::sleep, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use walrus_testing::wait::{eventually, until};
@@ -59,10 +59,10 @@ fn leaders(cluster: &Cluster, topic: &str) -> BTreeSet<i32> {
     indexes().map(|index| shown(cluster, topic, index).map_or(-1, |(leader, _)| leader)).collect()
 }
 
-/// The nodes that have any segment of the topic.
-fn holders(cluster: &Cluster, topic: &str) -> Result<BTreeSet<i64>> {
+/// The nodes that have any segment of the topic's first partitions.
+fn holders(cluster: &Cluster, topic: &str, partitions: usize) -> Result<BTreeSet<i64>> {
     let mut holders = BTreeSet::new();
-    for index in indexes() {
+    for index in 0..partitions {
         let chain = cluster.ctl_json(&["segment", "chain", &format!("{topic}/{index}")])?;
         for segment in chain["items"].as_array().context("no segments")? {
             let members = segment["members"].as_array().context("no replicas")?;
@@ -84,7 +84,7 @@ fn a_reassignment_outlasts_the_balance_and_a_drain_until_its_pin_is_released() -
     }
     all_on(&cluster, "pinned", &[3, 2])?;
     sleep(BALANCE_ROUNDS);
-    ensure!(holders(&cluster, "pinned")? == [2, 3].into());
+    ensure!(holders(&cluster, "pinned", PARTITIONS)? == [2, 3].into());
     let pins = cluster.ctl_json(&["segment", "pins"])?;
     ensure!(pins["items"].as_array().map(Vec::len) == Some(PARTITIONS), "{pins}");
     let moved = cluster.node(1).ctl(&["segment", "move-leader", "pinned/0", "2", "--yes"])?;
@@ -105,32 +105,39 @@ fn a_reassignment_outlasts_the_balance_and_a_drain_until_its_pin_is_released() -
 fn a_node_that_reassignments_have_emptied_stays_empty_and_loses_its_sealed_segments() -> Result<()>
 {
     let folder = folder()?;
-    let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
+    let in_own_rack = |id: i32| NodeSettings::default().flag("--rack", format!("zone-{id}"));
+    let mut cluster = Cluster::start_each(folder.path(), 4, in_own_rack)?;
     cluster.wait_until_all_vote()?;
-    let load = Load::with_rate(&cluster.client(), "old", 2, 100)?;
-    load.goes_on("at the start")?;
+    let record = folder.path().join("record");
+    fs::write(&record, "sealed\n")?;
+    cluster.ctl(&["topic", "create", "old", "-p", "1", "-r", "3"])?;
+    cluster.ctl(&["produce", "old", "--file", &record.to_string_lossy()])?;
+    // A new leader takes the place of one replica, which keeps the sealed segment.
+    let (_, first) = shown(&cluster, "old", 0)?;
+    let outsider = (1..=4).find(|id| !first.contains(id)).context("no fourth node")?;
+    let racks = format!("walrus.leader.racks=zone-{outsider}");
+    cluster.ctl(&["topic", "alter", "old", "--set", &racks, "--yes"])?;
+    let emptied = eventually("a node without the open segment", || {
+        let (_, now) = shown(&cluster, "old", 0)?;
+        first.iter().copied().find(|id| !now.contains(id)).context("all three are listed")
+    })?;
     cluster.ctl(&["config", "set", "balance.enabled=false", "--yes"])?;
-    // A node that is away for long is left out of the open segments, and keeps its sealed ones.
-    cluster.node_mut(1).terminate()?;
-    let names_one = |cluster: &Cluster, index| {
-        shown(cluster, "old", index).map_or(true, |(_, replicas)| replicas.contains(&1))
-    };
-    until("no partition names node 1", || !indexes().any(|index| names_one(&cluster, index)))?;
-    cluster.restart([1])?;
-    sleep(BALANCE_ROUNDS);
-    ensure!(!indexes().any(|index| names_one(&cluster, index)), "the balance is off");
-    ensure!(holders(&cluster, "old")?.contains(&1));
+    ensure!(holders(&cluster, "old", 1)?.contains(&emptied.into()));
 
-    cluster.ctl(&["topic", "create", "new", "-p", "6", "-r", "2"])?;
+    let load = Load::with_rate(&cluster.client(), "new", 2, 100)?;
+    load.goes_on("at the start")?;
+    let others: Vec<i32> = first.iter().copied().filter(|id| *id != emptied).collect();
     for index in indexes() {
-        reassign(&cluster, "new", index, &[2, 3])?;
+        reassign(&cluster, "new", index, &others)?;
     }
     cluster.ctl(&["config", "unset", "balance.enabled", "--yes"])?;
-    until("node 1 has nothing", || holders(&cluster, "old").is_ok_and(|all| !all.contains(&1)))?;
+    until("the emptied node has nothing", || {
+        holders(&cluster, "old", 1).is_ok_and(|all| !all.contains(&emptied.into()))
+    })?;
     let pins = cluster.ctl_json(&["segment", "pins"])?;
-    ensure!(pins["emptied"] == serde_json::json!([1]), "{pins}");
-    cluster.node_mut(1).kill()?;
-    whole(&cluster, "old", 2)?;
+    ensure!(pins["emptied"] == serde_json::json!([emptied]), "{pins}");
+    cluster.node_mut(emptied).kill()?;
+    whole(&cluster, "new", 2)?;
     load.verify(&cluster.client()).map(drop)
 }
 

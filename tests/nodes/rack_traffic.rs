@@ -58,7 +58,7 @@ fn check(cluster: &Cluster, cause: &str, payloads: [u64; 3]) -> Result<()> {
                 "walrus_rack_traffic_bytes_total{{cause=\"{cause}\",locality=\"{locality}\"}}"
             );
             let mut bytes = 0;
-            for id in 1..=3 {
+            for id in cluster.ids() {
                 bytes += cluster.node(id).metric(&name)?;
             }
             let least = payloads * PAYLOAD_BYTES;
@@ -124,25 +124,27 @@ fn the_bytes_of_clients_and_followers_count_by_the_rack_of_the_other_end() -> Re
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_read_through_another_node_and_a_copy_have_causes_of_their_own() -> Result<()> {
     let folder = folder()?;
-    let mut cluster = Cluster::start_each(folder.path(), 3, in_rack)?;
-    topic::create(&cluster.client(), &Topics::one("t", 1), 2, &[])?;
+    let cluster = Cluster::start_each(folder.path(), 4, in_rack)?;
+    topic::create(&cluster.client(), &Topics::one("t", 1), 3, &[])?;
     let first = cluster.leader(1, "t", 0)?;
     produce(&cluster.client().admin()?.create()?)?;
     let chain = cluster.node(first).admin().document("/v1/topics/t/partitions/0/segments")?;
     let replicas = chain["items"][0]["members"].as_array().context("no replicas")?;
-    let third =
-        (1..=3).find(|id: &i32| !replicas.contains(&(*id).into())).context("no third node")?;
+    let fourth =
+        (1..=4).find(|id: &i32| !replicas.contains(&(*id).into())).context("no fourth node")?;
 
-    // While the first leader is away, the third node gets a replica of the open segment only.
-    cluster.node_mut(first).terminate()?;
+    // As the new leader, the fourth node gets a replica of the open segment only.
+    let racks = format!("walrus.leader.racks=zone-{fourth}");
+    cluster.ctl(&["topic", "alter", "t", "--set", &racks, "--yes"])?;
     eventually("a leader without the sealed segment", || {
-        cluster.ctl(&["segment", "move-leader", "t/0", &third.to_string(), "--yes", "--wait"])
+        let leader = cluster.leader(fourth, "t", 0)?;
+        ensure!(leader == fourth, "n{leader} leads");
+        Ok(())
     })?;
-    cluster.node_mut(first).restart()?;
     consume(&cluster, "")?;
     check(&cluster, "relay", [0, 1, 0])?;
     check(&cluster, "repair", [0, 0, 0])?;
 
-    cluster.ctl(&["topic", "replication-factor", "t", "--to", "3", "--yes"])?;
+    cluster.ctl(&["topic", "replication-factor", "t", "--to", "4", "--yes"])?;
     check(&cluster, "repair", [0, 1, 0])
 }
