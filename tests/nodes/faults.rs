@@ -158,7 +158,9 @@ fn is_traced(pid: u32) -> Result<bool> {
 #[ignore = "needs further programs: .ci/run runs it"]
 fn a_failed_flush_is_never_acked_and_ends_the_node_with_the_reason() -> Result<()> {
     let folder = tempfile::tempdir()?;
-    let mut node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
+    // On a disk whose flushes take a millisecond, io_uring flushes without a call that strace sees.
+    let settings = NodeSettings::default().env("WALRUS_DISABLE_IO_URING", "1");
+    let mut node = Node::start(&folder.path().join("data"), settings)?;
     let mut client = TextClient::connect(node.client_address())?;
     client.ask(b"REGISTER t")?;
     for entry in 0..10 {
