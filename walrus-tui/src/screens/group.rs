@@ -127,15 +127,20 @@ fn title(status: &GroupStatus) -> String {
 fn state(lag: &PartitionLag, group: &GroupSummary) -> Cell {
     let warn = |word| Cell::state(Level::Warn, word);
     let has_members = group.members > 0;
-    let is_slow = group.cause.as_ref().is_some_and(|cause| cause.code == FindingCode::GroupSlow);
+    let has_cause =
+        |code: FindingCode| group.cause.as_ref().is_some_and(|cause| cause.code == code);
+    let is_slow = has_cause(FindingCode::GroupSlow);
     let is_late = lag.lag_ms >= Some(green::BEHIND_MS) || (is_slow && lag.growing_ms.is_some());
+    // A consumer that commits rarely also stays at one offset. Only the diagnosis can tell them apart.
+    let stands_still = lag.stuck_ms.is_some();
+    let is_stuck = stands_still && has_cause(FindingCode::GroupStuck);
     let is_at_work = lag.queue.as_ref().is_some_and(|queue| queue.unfinished.held > 0);
     match lag.state {
         ReadState::Read => Cell::state(Level::Info, "up to date"),
         _ if lag.held_by.is_some() => warn("held"),
         ReadState::Behind if is_at_work && !is_late => "at work".into(),
-        ReadState::Behind if has_members && lag.stuck_ms.is_some() && !is_at_work => warn("stuck"),
-        ReadState::Behind if is_late || !has_members => warn("behind"),
+        ReadState::Behind if has_members && is_stuck && !is_at_work => warn("stuck"),
+        ReadState::Behind if is_late || stands_still || !has_members => warn("behind"),
         ReadState::Behind => "reading".into(),
         ReadState::Lost => Cell::state(Level::Error, "lost"),
         ReadState::NoCommit => warn("no commit"),
