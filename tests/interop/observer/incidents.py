@@ -136,6 +136,8 @@ def healthy(stage: Stage, minutes: float) -> None:
         traffic.consume("mixed", "orders", Habits(commits_every_s=seconds))
     traffic.consume("idle", "quiet")
     traffic.until_committed("idle", [3, 3])
+    # A group without members exists only after its first commit.
+    traffic.bench.until(lambda: traffic.committed("flink"), "flink has committed")
     tools = stage.observing(kafka.for_tools)
     console = tools.console()
     console.shows("/groups", "rare", "the console has the groups")

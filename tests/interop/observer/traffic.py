@@ -114,6 +114,10 @@ class Traffic(contextlib.ExitStack):
             self.bench.until(lambda: is_done(AdminClient(self.bench.settings)), f"a commit of {group}")
 
     def committed(self, group: str) -> list[int]:
+        # librdkafka 2.16.2 can crash if it asks for offsets before the group has a coordinator.
+        listed = self.bench.admin.list_consumer_groups().result().valid
+        if all(known.group_id != group for known in listed):
+            return []
         asked = self.bench.admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group)])[group]
         places = [] if asked.exception() else asked.result().topic_partitions
         return [place.offset for place in sorted(places, key=lambda place: (place.topic, place.partition))]
