@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use tokio::runtime::Runtime;
-use walrus_kafka_client::{Client, Delivered, Limits, Verdict, Worker};
+use walrus_kafka_client::{AcknowledgeType, Client, Delivered, Limits, Worker};
 use walrus_testing::wait::{eventually, until};
 use walrus_tests::{
     Cluster, Node, NodeSettings, folder, program, raw::RawClient, terminal::Terminal,
@@ -42,7 +42,7 @@ impl Member {
         Ok(got)
     }
 
-    fn says(&mut self, what: &Delivered, verdict: Verdict) -> Result<()> {
+    fn says(&mut self, what: &Delivered, verdict: AcknowledgeType) -> Result<()> {
         Ok(self.runtime.block_on(self.worker.acknowledge(what, verdict))?)
     }
 }
@@ -156,7 +156,7 @@ fn an_operator_sees_who_holds_a_record_and_can_release_it() -> Result<()> {
     node.admin().until_contains("/metrics", series)?;
     expect(node, "group release g t/0 1", 6, "neither held nor delayed")?;
     done(node, "group release g t/0 0")?;
-    ensure!(member.says(&held, Verdict::Accept).is_err());
+    ensure!(member.says(&held, AcknowledgeType::Accept).is_err());
     member.takes(0, 1)?;
     // Its connection closes.
     drop(member);
@@ -244,13 +244,13 @@ mod timing {
         done(cluster.node(1), "rollover t/0 --yes --wait")?;
         done(cluster.node(1), &format!("segment move-leader t/0 {second} --yes"))?;
         std::thread::sleep(std::time::Duration::from_millis(700));
-        member.says(&held, Verdict::Accept)?;
+        member.says(&held, AcknowledgeType::Accept)?;
         until("the move", || cluster.leader(1, "t", 0).is_ok_and(|leader| leader == second))?;
         let released = member.takes(1, 1)?;
-        member.says(&released, Verdict::Release)?;
+        member.says(&released, AcknowledgeType::Release)?;
         member.takes(1, 2)?;
         let accepted = member.takes(2, 1)?;
-        member.says(&accepted, Verdict::Accept)?;
+        member.says(&accepted, AcknowledgeType::Accept)?;
         cluster.node_mut(second).kill()?;
         member.takes(1, 2)?;
         member.takes(3, 1).map(drop)

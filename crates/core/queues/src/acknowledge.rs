@@ -9,7 +9,7 @@ use crate::{
     queue::{Queue, RECEIPTS_MAX, Receipt},
     run::{Run, State},
     saved::Cause,
-    verdicts::{Refused, Verdict, Verdicts},
+    verdicts::{AcknowledgeType, Refused, Verdicts},
 };
 
 impl Queue {
@@ -44,7 +44,7 @@ impl Queue {
     pub fn release_all(&mut self, member: &Arc<str>, now: &Now<'_>) {
         for index in 0..self.runs.len() {
             if self.runs[index].holder() == Some(member) {
-                self.apply(index, member, Verdict::Release, now);
+                self.apply(index, member, AcknowledgeType::Release, now);
             }
         }
         self.tick(now);
@@ -71,7 +71,7 @@ impl Queue {
             let mut offset = offsets.start;
             // As in Kafka, offsets before the start pass. A renewal is the exception, because its
             // success would promise a lock that does not exist.
-            if *verdict != Verdict::Renew {
+            if *verdict != AcknowledgeType::Renew {
                 offset = offset.max(self.start());
             }
             while offset < offsets.end {
@@ -88,13 +88,13 @@ impl Queue {
         &self,
         member: &Arc<str>,
         offset: Offset,
-        verdict: Verdict,
+        verdict: AcknowledgeType,
     ) -> Option<Offset> {
         let run = self.run_at(offset);
         if let Some(Run { offsets, state: State::Acquired { by, .. }, .. }) = run {
             return (by == member).then_some(offsets.end);
         }
-        if verdict == Verdict::Renew {
+        if verdict == AcknowledgeType::Renew {
             return None;
         }
         // A late acknowledgement counts if no other member has had the record since.
@@ -108,7 +108,7 @@ impl Queue {
     }
 
     /// Applies a permitted verdict to the run at `index`.
-    fn apply(&mut self, index: usize, member: &Arc<str>, verdict: Verdict, now: &Now<'_>) {
+    fn apply(&mut self, index: usize, member: &Arc<str>, verdict: AcknowledgeType, now: &Now<'_>) {
         let run = &mut self.runs[index];
         if run.is_archiving() {
             // The request is a repeat.
@@ -116,28 +116,28 @@ impl Queue {
         }
         match verdict {
             // Locks are not saved, so the serial stays.
-            Verdict::Renew => return run.renew(now),
+            AcknowledgeType::Renew => return run.renew(now),
             // The end of the lock, or an earlier request, has released the records already.
-            Verdict::Release if run.holder().is_none() => return,
-            Verdict::Release => {
+            AcknowledgeType::Release if run.holder().is_none() => return,
+            AcknowledgeType::Release => {
                 self.totals.released += run.records();
                 run.release(now);
             }
-            Verdict::Gap => run.state = State::Finished,
-            Verdict::Accept => {
+            AcknowledgeType::Gap => run.state = State::Finished,
+            AcknowledgeType::Accept => {
                 self.totals.accepted += run.records();
                 run.state = State::Finished;
             }
-            Verdict::Reject => {
+            AcknowledgeType::Reject => {
                 self.totals.rejected += run.records();
                 run.state = State::Archiving(Cause::Rejected);
             }
         }
-        if verdict != Verdict::Accept || !planted::is("accept-not-saved") {
+        if verdict != AcknowledgeType::Accept || !planted::is("accept-not-saved") {
             self.serial += 1;
         }
         // A run that stays available remembers its last holder itself.
-        let stays_available = verdict == Verdict::Release && !run.is_exhausted(now);
+        let stays_available = verdict == AcknowledgeType::Release && !run.is_exhausted(now);
         if !stays_available {
             let offsets = run.offsets.clone();
             self.keep_receipt(offsets, member);

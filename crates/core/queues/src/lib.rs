@@ -43,4 +43,4 @@ pub use resent::{LetterId, Resent};
 pub use rules::{DELAY_MS_MAX, Isolation, Reset, Rules, UNFINISHED_MAX};
 pub use run::{Run, State};
 pub use saved::{Cause, Fenced, Saved, Stored, Totals};
-pub use verdicts::{Refused, Verdict, Verdicts};
+pub use verdicts::{AcknowledgeType, Refused, Verdicts};

@@ -8,7 +8,7 @@ use crate::{rules::UNFINISHED_MAX, run::absorb};
 
 /// What a member says about a record. The number is the acknowledge type of Kafka's protocol.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub enum AcknowledgeType {
     /// The offset has no record.
     Gap = 0,
     /// The record was processed.
@@ -24,7 +24,7 @@ pub enum Verdict {
 /// The acknowledgements of one request for one partition. The offset ranges ascend and do not
 /// overlap.
 #[derive(Debug, Clone, Default)]
-pub struct Verdicts(Vec<(Range<Offset>, Verdict)>);
+pub struct Verdicts(Vec<(Range<Offset>, AcknowledgeType)>);
 
 /// Why the request of a member or an operator was not applied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -47,7 +47,7 @@ pub enum Refused {
     Full,
 }
 
-impl Verdict {
+impl AcknowledgeType {
     fn from_code(code: i8) -> Option<Self> {
         let all = [Self::Gap, Self::Accept, Self::Release, Self::Reject, Self::Renew];
         all.into_iter().find(|verdict| *verdict as i8 == code)
@@ -81,7 +81,7 @@ impl Verdicts {
 
     /// Adds a range, or extends the last one if it has the same verdict.
     fn add(&mut self, offsets: Range<Offset>, code: i8) -> Result<(), Refused> {
-        let verdict = Verdict::from_code(code).ok_or(Refused::Malformed)?;
+        let verdict = AcknowledgeType::from_code(code).ok_or(Refused::Malformed)?;
         if self.0.len() > UNFINISHED_MAX as usize {
             return Err(Refused::Malformed);
         }
@@ -97,10 +97,10 @@ impl Verdicts {
 
     /// Whether one of them renews a lock.
     pub fn renews(&self) -> bool {
-        self.0.iter().any(|(_, verdict)| *verdict == Verdict::Renew)
+        self.0.iter().any(|(_, verdict)| *verdict == AcknowledgeType::Renew)
     }
 
-    pub(crate) fn ranges(&self) -> &[(Range<Offset>, Verdict)] {
+    pub(crate) fn ranges(&self) -> &[(Range<Offset>, AcknowledgeType)] {
         &self.0
     }
 }

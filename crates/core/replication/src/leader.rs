@@ -30,7 +30,7 @@ use walrus_types::{Epoch, Offset, TimestampMs, batch::BatchHeader};
 
 use crate::{
     cursors::{Cursors, OpenSegment, ReplicaId},
-    producers::{ProducerTable, Verdict},
+    producers::{ProducerTable, SequenceCheck},
     roll::{Proposal, RollLimits, RollReason, TokenBucket, UptimeMs},
     tally::Tally,
 };
@@ -215,7 +215,7 @@ impl PartitionLeader {
         if acks == Acks::All {
             self.check_replicas()?;
         }
-        if let Verdict::Duplicate(original) = self.producers.check(batch)? {
+        if let SequenceCheck::Duplicate(original) = self.producers.check(batch)? {
             return Ok(Accepted::Duplicate {
                 base: original.base,
                 end: original.end,

@@ -38,7 +38,7 @@ pub use leader::{
 pub use pipeline::{Pipeline, Sent};
 pub use producers::{
     Aborted, DecodeError, DividedTransaction, LastMarker, OpenTransaction, ProducerTable,
-    Remembered, SequenceError, Transactions, Verdict,
+    Remembered, SequenceCheck, SequenceError, Transactions,
 };
 pub use replica::{
     Append, FenceAnswer, FenceEffect, Fences, Flushed, Held, NoAnswer, OnDisk, Position, Refusal,

@@ -26,7 +26,7 @@ pub use window::Remembered;
 use window::Window;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub enum SequenceCheck {
     /// The batch is new and the next one in order.
     Fresh,
     /// The batch is in the log already, here.
@@ -106,11 +106,11 @@ impl ProducerTable {
     ///
     /// # Errors
     /// [`SequenceError`]: the batch must not be appended.
-    pub fn check(&self, header: &BatchHeader) -> Result<Verdict, SequenceError> {
+    pub fn check(&self, header: &BatchHeader) -> Result<SequenceCheck, SequenceError> {
         let producer = header.producer_id;
         let epoch = header.producer_epoch;
         if !producer.is_some() {
-            return Ok(Verdict::Fresh);
+            return Ok(SequenceCheck::Fresh);
         }
         let sequence = header.base_sequence;
         let records = i64::from(header.last_offset_delta) + 1;
@@ -122,7 +122,7 @@ impl ProducerTable {
         self.transactions.check(header)?;
         match self.producers.get(&producer) {
             Some(window) if !is_unnumbered => window.check(epoch, sequence, records),
-            Some(_) | None => Ok(Verdict::Fresh),
+            Some(_) | None => Ok(SequenceCheck::Fresh),
         }
     }
 

@@ -16,7 +16,7 @@ use walrus_types::{
 use crate::{
     connections::{Connection, Host},
     errors::TransactionError,
-    history::{Divided, LogEnd, Logs, Verdict},
+    history::{Divided, LogEnd, Logs, TransactionOutcome},
     limits::{EVICTED_MAX, ID_BYTES_MAX, IDS_MAX, IN_FLIGHT_MAX},
     record::Record,
     transaction::{NamedPartition, Protocol, State, Transaction},
@@ -276,9 +276,9 @@ impl Coordinator {
 
     /// What is known of the outcome of a transaction at a cut.
     #[must_use]
-    pub fn verdict(&self, id: &str, divided: Divided) -> Verdict {
+    pub fn verdict(&self, id: &str, divided: Divided) -> TransactionOutcome {
         let known = self.describe(id).and_then(|known| known.verdict(divided, &*self.logs));
-        known.unwrap_or(Verdict::Unknown)
+        known.unwrap_or(TransactionOutcome::Unknown)
     }
 
     fn admit(&self, id: &str) -> Result<(), TransactionError> {

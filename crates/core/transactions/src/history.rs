@@ -72,7 +72,7 @@ pub struct Divided {
 
 /// What a coordinator knows of a [`Divided`] transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Verdict {
+pub enum TransactionOutcome {
     Decided(Ending),
     /// Its producer has not ended it.
     Ongoing,
@@ -218,7 +218,7 @@ impl Transaction {
     /// The outcome of a transaction at a cut; `None` if its producer never had this transactional
     /// id, as far as that is remembered.
     #[must_use]
-    pub fn verdict(&self, divided: Divided, logs: &dyn Logs) -> Option<Verdict> {
+    pub fn verdict(&self, divided: Divided, logs: &dyn Logs) -> Option<TransactionOutcome> {
         let Divided { partition, producer, first } = divided;
         let history = &self.history;
         let ended = history.ended.get(&partition).filter(|ended| ended.since.id == producer.id);
@@ -228,17 +228,17 @@ impl Transaction {
             if is_same_log && first < ended.end {
                 return Some(
                     if producer.epoch < ended.since.epoch || first < ended.committed.start {
-                        Verdict::Unknown
+                        TransactionOutcome::Unknown
                     } else if first < ended.committed.end {
-                        Verdict::Decided(Ending::Commit)
+                        TransactionOutcome::Decided(Ending::Commit)
                     } else {
-                        Verdict::Decided(Ending::Abort)
+                        TransactionOutcome::Decided(Ending::Abort)
                     },
                 );
             }
         }
         if self.producer.id != producer.id {
-            return ended.map(|_| Verdict::Unknown);
+            return ended.map(|_| TransactionOutcome::Unknown);
         }
         // No later marker is known. If none can have been missed, it is the open transaction.
         let is_complete = history
@@ -247,10 +247,12 @@ impl Transaction {
         let is_current = is_complete && history.added.contains_key(&partition);
         let has_own_epoch = self.protocol == Protocol::V2 && self.previous == Some(producer);
         Some(match self.state {
-            State::Ongoing if is_current => Verdict::Ongoing,
-            State::Prepare(ending) if is_current || has_own_epoch => Verdict::Decided(ending),
+            State::Ongoing if is_current => TransactionOutcome::Ongoing,
+            State::Prepare(ending) if is_current || has_own_epoch => {
+                TransactionOutcome::Decided(ending)
+            }
             State::Empty | State::Ongoing | State::Prepare(_) | State::Complete(_) => {
-                Verdict::Unknown
+                TransactionOutcome::Unknown
             }
         })
     }

@@ -32,7 +32,7 @@ mod transaction;
 pub use connections::{Connection, RecordedConnection};
 pub use coordinator::{AppendId, At, Coordinator, Effect, Loader, Markers, Sender};
 pub use errors::TransactionError;
-pub use history::{Divided, History, LogEnd, Logs, Verdict};
+pub use history::{Divided, History, LogEnd, Logs, TransactionOutcome};
 pub use limits::{ID_BYTES_MAX, IDS_MAX, IN_FLIGHT_MAX, PARTITIONS_MAX, REMEMBERED_PARTITIONS_MAX};
 pub use record::Record;
 pub use transaction::{NamedPartition, Protocol, State, Transaction};

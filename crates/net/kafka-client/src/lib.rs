@@ -77,7 +77,7 @@ pub use token::SuppliesTokens;
 pub use topics::{Config, ConfigChange, NewTopic, Partition, Topic};
 /// `host:port` of a node's client port.
 pub use walrus_admin_api::Endpoint;
-pub use walrus_queues::Verdict;
+pub use walrus_queues::AcknowledgeType;
 pub use walrus_types::batch::Codec;
 pub use walrus_wire::{
     kafka_protocol::error::ResponseError,

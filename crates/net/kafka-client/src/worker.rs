@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, ops::Range, time::Duration};
 use bytes::Bytes;
 use tokio::{sync::watch, task::JoinHandle, time::sleep};
 use walrus_host::random;
-use walrus_queues::Verdict;
+use walrus_queues::AcknowledgeType;
 use walrus_types::{Offset, TopicId};
 use walrus_wire::{
     kafka_protocol::messages::{
@@ -244,7 +244,7 @@ impl Worker {
     pub async fn acknowledge(
         &mut self,
         delivery: &Delivered,
-        verdict: Verdict,
+        verdict: AcknowledgeType,
     ) -> Result<(), Error> {
         let node = delivery.node;
         let Some(mut session) = self.sessions.remove(&node) else {
@@ -261,7 +261,7 @@ impl Worker {
             group: Some(self.heartbeat.group_id.to_string()),
             member: Some(self.heartbeat.member_id.to_string()),
             session_epoch: session.epoch,
-            is_renewal: verdict == Verdict::Renew,
+            is_renewal: verdict == AcknowledgeType::Renew,
             topics: vec![NamedTopic { id: self.topic_id, partitions }],
         };
         let response = self.client.ask_node(node, &request, self.client.limits().answer).await?;

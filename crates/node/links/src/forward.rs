@@ -17,7 +17,7 @@ use walrus_frontend::{
 use walrus_kafka_client::{At, Isolation, ResponseError};
 use walrus_link::forward::ForwardedBatch;
 use walrus_metadata::Metadata;
-use walrus_replication::Verdict;
+use walrus_replication::SequenceCheck;
 use walrus_types::{Offset, TimestampMs};
 
 use crate::{
@@ -171,7 +171,7 @@ async fn find_earlier_attempt(
 
     let header = &write.batch.header;
     let verdict = write.partition.with_leader(|leader| leader.producers().check(header));
-    let Ok(Verdict::Duplicate(stored)) = verdict else { return Ok(None) };
+    let Ok(SequenceCheck::Duplicate(stored)) = verdict else { return Ok(None) };
     if stored.end > source_end {
         // The source has lost the batch, so its error is right.
         return Ok(None);
@@ -214,7 +214,7 @@ async fn is_copied(
     }
     // Compaction here may have rewritten a batch that is sent again. The producer state outlasts that.
     let verdict = partition.with_leader(|leader| leader.producers().check(&batch.header));
-    if matches!(verdict, Ok(Verdict::Duplicate(known)) if known.base == batch.base) {
+    if matches!(verdict, Ok(SequenceCheck::Duplicate(known)) if known.base == batch.base) {
         return true;
     }
     let ours = read(&links.broker, partition, batch.base, 1).await;

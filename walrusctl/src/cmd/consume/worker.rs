@@ -16,7 +16,7 @@ use tokio::{
     time::sleep,
 };
 use walrus_admin_api::printable;
-use walrus_kafka_client::{Client as Kafka, Delivered, Verdict, Worker};
+use walrus_kafka_client::{AcknowledgeType, Client as Kafka, Delivered, Worker};
 
 use super::not_printed;
 use crate::{
@@ -157,7 +157,7 @@ async fn handle_with_lock(
             }
             () = sleep(renew_every) => {}
         }
-        if let Err(why) = worker.acknowledge(delivery, Verdict::Renew).await {
+        if let Err(why) = worker.acknowledge(delivery, AcknowledgeType::Renew).await {
             note(console, delivery, &format!("the lock was not renewed: {why}"));
         }
     }
@@ -184,7 +184,7 @@ struct Handler {
 
 /// What has become of a delivery.
 struct Outcome {
-    verdict: Verdict,
+    verdict: AcknowledgeType,
     records: u64,
     /// For the user.
     notes: Vec<String>,
@@ -211,7 +211,7 @@ impl Handler {
         })?;
         // Compaction may have removed all records at the delivered offsets.
         if records == 0 {
-            return Ok(Outcome { verdict: Verdict::Gap, records, notes });
+            return Ok(Outcome { verdict: AcknowledgeType::Gap, records, notes });
         }
         let verdict = match &self.command {
             Some(command) => execute(command, delivery, &text, &mut notes).map_err(|why| {
@@ -219,7 +219,7 @@ impl Handler {
             })?,
             None => {
                 print(&text).map_err(|why| not_printed(PrintError::Output(why)))?;
-                Verdict::Accept
+                AcknowledgeType::Accept
             }
         };
         Ok(Outcome { verdict, records, notes })
@@ -238,7 +238,7 @@ fn execute(
     delivery: &Delivered,
     input: &[u8],
     notes: &mut Vec<String>,
-) -> io::Result<Verdict> {
+) -> io::Result<AcknowledgeType> {
     let mut child = Command::new("sh")
         .args(["-c", command])
         .env("RECORD_TOPIC", &delivery.page.topic)
@@ -257,18 +257,18 @@ fn execute(
         None => format!("was ended by {status}"),
     };
     match status.code() {
-        Some(0) => Ok(Verdict::Accept),
+        Some(0) => Ok(AcknowledgeType::Accept),
         // A typing mistake in the command must not use up the attempts of every record.
         Some(EXIT_NOT_EXECUTABLE | EXIT_NOT_FOUND) => {
             Err(io::Error::other(format!("the shell {ending}")))
         }
         Some(EXIT_REJECT) => {
             notes.push(format!("rejected, because the command {ending}"));
-            Ok(Verdict::Reject)
+            Ok(AcknowledgeType::Reject)
         }
         _ => {
             notes.push(format!("released, because the command {ending}"));
-            Ok(Verdict::Release)
+            Ok(AcknowledgeType::Release)
         }
     }
 }

@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, ops::Range, sync::Arc};
 
 use walrus_queues::{
-    Delivery, Demand, Now, Queue, Read, Rules, Saved, State, Stored, Verdict, Verdicts,
+    AcknowledgeType, Delivery, Demand, Now, Queue, Read, Rules, Saved, State, Stored, Verdicts,
 };
 use walrus_testing::{
     planted_bugs,
@@ -169,12 +169,12 @@ impl World<'_> {
             offsets.end = offsets.end.plus(2).min(offset(OFFSETS));
         }
         let kinds = [
-            Verdict::Accept,
-            Verdict::Accept,
-            Verdict::Release,
-            Verdict::Release,
-            Verdict::Reject,
-            Verdict::Renew,
+            AcknowledgeType::Accept,
+            AcknowledgeType::Accept,
+            AcknowledgeType::Release,
+            AcknowledgeType::Release,
+            AcknowledgeType::Reject,
+            AcknowledgeType::Renew,
         ];
         let each: Vec<_> = indexes(&offsets)
             .map(|_| kinds[self.chance.index(if has_faults { 6 } else { 1 })])
@@ -204,12 +204,12 @@ impl World<'_> {
             }
             *fate = match (verdict, *fate) {
                 (_, over @ (Fate::Done | Fate::Owed)) => over,
-                (Verdict::Accept | Verdict::Gap, _) => Fate::Done,
-                (Verdict::Reject, _) => Fate::Owed,
-                (Verdict::Release, _) => Fate::Free,
-                (Verdict::Renew, _) => renewed,
+                (AcknowledgeType::Accept | AcknowledgeType::Gap, _) => Fate::Done,
+                (AcknowledgeType::Reject, _) => Fate::Owed,
+                (AcknowledgeType::Release, _) => Fate::Free,
+                (AcknowledgeType::Renew, _) => renewed,
             };
-            if matches!(verdict, Verdict::Accept | Verdict::Reject) {
+            if matches!(verdict, AcknowledgeType::Accept | AcknowledgeType::Reject) {
                 self.unanswered.push((self.queue.serial(), at));
             }
         }

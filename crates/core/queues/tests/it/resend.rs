@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, sync::LazyLock};
 
 use walrus_queues::{
-    Candidate, Demand, Identity, LetterId, Now, Overrides, Queue, Read, Refused, Resend,
-    ResendPlan, Rules, Saved, SkipReason, Skipped, Stored, Verdict, Verdicts,
+    AcknowledgeType, Candidate, Demand, Identity, LetterId, Now, Overrides, Queue, Read, Refused,
+    Resend, ResendPlan, Rules, Saved, SkipReason, Skipped, Stored, Verdicts,
 };
 use walrus_types::{Epoch, Offset, TimestampMs, UptimeMs, chance::Chance};
 
@@ -34,7 +34,7 @@ impl Site {
     }
 
     /// Gives the same verdict for all available records, and returns their offsets.
-    fn work(&mut self, verdict: Verdict) -> Vec<Offset> {
+    fn work(&mut self, verdict: AcknowledgeType) -> Vec<Offset> {
         let log = self.now.readable.clone();
         let read = Read { offsets: log.clone(), batches: vec![log] };
         let mut demand =
@@ -58,7 +58,7 @@ impl Site {
     /// Appends `records` to the log. They fail, and so does every record that was sent again.
     fn fail(&mut self, records: i64) -> Vec<Offset> {
         self.now.readable.end = self.now.readable.end.plus(records);
-        let offsets = self.work(Verdict::Reject);
+        let offsets = self.work(AcknowledgeType::Reject);
         self.write_letters(&offsets);
         self.queue.archive(&offsets, &self.now);
         offsets
@@ -89,7 +89,7 @@ impl Site {
         for request in &plan.requests {
             skipped.extend(self.send(request));
         }
-        let delivered = self.work(Verdict::Accept);
+        let delivered = self.work(AcknowledgeType::Accept);
         let mut words: Vec<String> = delivered.iter().map(Offset::to_string).collect();
         words.extend(skipped.iter().map(|record| format!("{}:{:?}", record.offset, record.reason)));
         words.join(" ")
@@ -146,7 +146,7 @@ fn an_interrupted_resend_continues_with_the_other_records() {
     site.fail(1_001);
     site.send(&site.plan(0, Overrides::default()).requests[0]);
     site.fail_over();
-    assert_eq!(site.work(Verdict::Accept).len(), 1_000);
+    assert_eq!(site.work(AcknowledgeType::Accept).len(), 1_000);
     assert!(site.resend(0).starts_with("1000 0:SentBefore"));
 }
 
@@ -154,7 +154,7 @@ fn an_interrupted_resend_continues_with_the_other_records() {
 fn a_letter_that_is_written_twice_sends_its_record_once() {
     let mut site = Site::new();
     site.now.readable.end = Offset(1);
-    let offsets = site.work(Verdict::Reject);
+    let offsets = site.work(AcknowledgeType::Reject);
     site.write_letters(&offsets);
     assert_eq!(site.resend(0), "0:Archiving");
     site.write_letters(&offsets);
@@ -207,10 +207,10 @@ fn a_full_queue_remembers_nothing_of_a_refused_request() {
     let mut site = Site::new();
     site.fail(1);
     site.now.readable.end = Offset(20_001);
-    site.work(Verdict::Release);
+    site.work(AcknowledgeType::Release);
     let plan = site.plan(0, Overrides::default());
     assert_eq!(site.queue.resend(&plan.requests[0], &site.now), Err(Refused::Full));
-    site.work(Verdict::Accept);
+    site.work(AcknowledgeType::Accept);
     assert_eq!(site.resend(0), "0");
 }
 
@@ -231,7 +231,7 @@ fn each_failure_is_resent_exactly_once_in_any_order_of_plans_and_failovers() {
             site.now.wall.0 += chance.below(5).cast_signed() - 2;
             match chance.below(5) {
                 0 => failures.extend(site.fail(chance.below(3).cast_signed())),
-                1 => drop(site.work(Verdict::Accept)),
+                1 => drop(site.work(AcknowledgeType::Accept)),
                 2 => site.fail_over(),
                 3 => {
                     let first = chance.index(site.letters.len());
@@ -264,7 +264,7 @@ fn only_records_that_get_no_letter_count_as_dropped() {
     let mut site = Site::new();
     site.fail(1);
     site.now.readable.end = Offset(3);
-    site.work(Verdict::Reject);
+    site.work(AcknowledgeType::Reject);
     assert_eq!(site.queue.save(&site.now).dropped(), 0);
     site.now.rules = &WITHOUT_LETTERS;
     site.queue.tick(&site.now);

@@ -1,7 +1,7 @@
 //! What members get, on a log of batches of 100 records.
 
 use walrus_queues::{
-    Delivery, Demand, Now, Queue, Read, Refused, Reset, Rules, Saved, Verdict, Verdicts,
+    AcknowledgeType, Delivery, Demand, Now, Queue, Read, Refused, Reset, Rules, Saved, Verdicts,
 };
 use walrus_types::{Epoch, Offset, TimestampMs, UptimeMs};
 
@@ -38,16 +38,16 @@ fn play(rules: &Rules, steps: &str) {
         let number = |at: usize| words.get(at).map_or(0, |word| word.parse::<i64>().unwrap());
         let first = Offset(number(2));
         let mut results = Vec::new();
-        let mut acknowledge = |verdict: Verdict| {
+        let mut acknowledge = |verdict: AcknowledgeType| {
             let mut verdicts = Verdicts::default();
             verdicts
                 .push(first, Offset(number(3) - 1), &[verdict as i8])
                 .and_then(|()| queue.acknowledge(&member, &verdicts, &now))
         };
         let done = match words[1] {
-            "accepts" => acknowledge(Verdict::Accept),
-            "releases" => acknowledge(Verdict::Release),
-            "renews" => acknowledge(Verdict::Renew),
+            "accepts" => acknowledge(AcknowledgeType::Accept),
+            "releases" => acknowledge(AcknowledgeType::Release),
+            "renews" => acknowledge(AcknowledgeType::Renew),
             "frees" | "revives" => queue.redeliver(&[first], words[1] == "revives", &now),
             "vanishes" => {
                 queue.take_back(&member);
@@ -139,7 +139,7 @@ fn a_record_that_crashes_its_worker_takes_no_other_with_it_whatever_the_limit_is
                 let mut verdicts = Verdicts::default();
                 for Delivery { offsets, .. } in given {
                     let last = Offset(offsets.end.0 - 1);
-                    verdicts.push(offsets.start, last, &[Verdict::Accept as i8]).unwrap();
+                    verdicts.push(offsets.start, last, &[AcknowledgeType::Accept as i8]).unwrap();
                 }
                 queue.acknowledge(&demand.member, &verdicts, &now).unwrap();
             }

@@ -27,10 +27,10 @@ pub struct Permit {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Permits(BTreeMap<ProducerId, Kept>);
+pub(super) struct Permits(BTreeMap<ProducerId, LatestTransaction>);
 
 #[derive(Debug, Clone, Copy)]
-struct Kept {
+struct LatestTransaction {
     /// `None` after a marker.
     epoch: Option<ProducerEpoch>,
     /// The highest number in a permit or a marker.
@@ -39,7 +39,7 @@ struct Kept {
     is_decided: bool,
 }
 
-impl Kept {
+impl LatestTransaction {
     /// Whether the transaction with this number is known to accept no more batches.
     const fn is_over(self, serial: i64) -> bool {
         serial < self.serial || (serial == self.serial && self.is_decided)
@@ -67,7 +67,10 @@ impl PartitionLeader {
         if (is_overtaken || is_over) && !planted::is("old-permit-used") {
             return false;
         }
-        self.keep(producer.id, Kept { epoch: Some(producer.epoch), serial, is_decided: false });
+        self.keep(
+            producer.id,
+            LatestTransaction { epoch: Some(producer.epoch), serial, is_decided: false },
+        );
         true
     }
 
@@ -77,12 +80,14 @@ impl PartitionLeader {
     pub fn note_marker(&mut self, producer: ProducerId, serial: i64) {
         match self.permits.0.get_mut(&producer) {
             Some(kept) if kept.is_over(serial) => {}
-            Some(kept) => *kept = Kept { serial, is_decided: true, ..*kept },
-            None => self.keep(producer, Kept { epoch: None, serial, is_decided: true }),
+            Some(kept) => *kept = LatestTransaction { serial, is_decided: true, ..*kept },
+            None => {
+                self.keep(producer, LatestTransaction { epoch: None, serial, is_decided: true })
+            }
         }
     }
 
-    fn keep(&mut self, producer: ProducerId, kept: Kept) {
+    fn keep(&mut self, producer: ProducerId, kept: LatestTransaction) {
         let transactions = self.producers.transactions();
         let Permits(permits) = &mut self.permits;
         if permits.len() >= 2 * OPEN_TRANSACTIONS_MAX {

@@ -19,10 +19,10 @@ fn put(table: &mut ProducerTable, batch: BatchHeader) {
     table.appended(&BatchHeader { base_offset: table.end(), ..batch });
 }
 
-fn say(verdict: Result<Verdict, SequenceError>) -> String {
+fn say(verdict: Result<SequenceCheck, SequenceError>) -> String {
     match verdict {
-        Ok(Verdict::Fresh) => "fresh".into(),
-        Ok(Verdict::Duplicate(original)) => format!("at {}..{}", original.base, original.end),
+        Ok(SequenceCheck::Fresh) => "fresh".into(),
+        Ok(SequenceCheck::Duplicate(original)) => format!("at {}..{}", original.base, original.end),
         Err(SequenceError::InvalidEpoch { current, .. }) => format!("epoch is {current}"),
         Err(SequenceError::OutOfOrder { expected, .. }) => format!("expected {expected}"),
         Err(SequenceError::DuplicateOld { .. }) => "old".into(),
@@ -56,7 +56,7 @@ fn check(script: &str, expected: &str) {
         };
         let batch = sent(7, i16::try_from(epoch).unwrap(), sequence, records);
         let verdict = table.check(&batch);
-        if verdict == Ok(Verdict::Fresh) {
+        if verdict == Ok(SequenceCheck::Fresh) {
             put(&mut table, batch);
         }
         answer = say(verdict);

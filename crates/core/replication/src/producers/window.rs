@@ -6,7 +6,7 @@ use walrus_types::{
     Offset, ProducerEpoch, Sequence, TimestampMs, limits::PRODUCER_BATCHES_REMEMBERED,
 };
 
-use super::{SequenceError, Verdict};
+use super::{SequenceCheck, SequenceError};
 
 /// Sequence numbers wrap at this value.
 const SEQUENCES: i64 = 1 << 31;
@@ -116,7 +116,7 @@ impl Window {
         epoch: ProducerEpoch,
         given: Sequence,
         records: i64,
-    ) -> Result<Verdict, SequenceError> {
+    ) -> Result<SequenceCheck, SequenceError> {
         let last = self.last();
         if epoch < last.epoch {
             return Err(SequenceError::InvalidEpoch { given: epoch, current: last.epoch });
@@ -124,7 +124,7 @@ impl Window {
         if epoch > last.epoch {
             let expected = Sequence(0);
             return if given == expected {
-                Ok(Verdict::Fresh)
+                Ok(SequenceCheck::Fresh)
             } else {
                 Err(SequenceError::OutOfOrder { expected, given })
             };
@@ -135,9 +135,9 @@ impl Window {
         let expected = last.next_sequence();
         if let Some(original) = self.batches.iter().rev().find(same) {
             walrus_types::rare::Branch::DuplicateBatch.reached();
-            Ok(Verdict::Duplicate(*original))
+            Ok(SequenceCheck::Duplicate(*original))
         } else if given == expected {
-            Ok(Verdict::Fresh)
+            Ok(SequenceCheck::Fresh)
         } else if self.has_forgotten(epoch, given, records) {
             walrus_types::rare::Branch::DuplicateForgotten.reached();
             Err(SequenceError::DuplicateOld { given })

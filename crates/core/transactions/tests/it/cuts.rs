@@ -8,7 +8,7 @@ use walrus_testing::{
 };
 use walrus_transactions::{
     At, Coordinator, Divided, Effect, Loader, LogEnd, Logs, NamedPartition, Protocol, Record,
-    Sender, TransactionError, Verdict,
+    Sender, TransactionError, TransactionOutcome,
 };
 use walrus_types::{
     Epoch, Offset, ProducerId, TimestampMs, TopicPartition, UptimeMs,
@@ -167,7 +167,7 @@ impl World {
         Some(*last)
     }
 
-    fn verdict(&self, divided: Divided) -> Verdict {
+    fn verdict(&self, divided: Divided) -> TransactionOutcome {
         self.coordinator.verdict(ID, divided)
     }
 }
@@ -202,15 +202,15 @@ fn run(seed: u64) -> Reached {
             world.cut(world.log_end.plus(-lost).max(Offset::ZERO))
         {
             match world.verdict(divided) {
-                Verdict::Decided(said) => {
+                TransactionOutcome::Decided(said) => {
                     assert_eq!(said, ending.unwrap_or(Ending::Abort), "{divided:?}");
                     reached.count(if said == Ending::Commit { "committed" } else { "aborted" });
                 }
-                Verdict::Ongoing => {
+                TransactionOutcome::Ongoing => {
                     assert_eq!(ending, None, "{divided:?}");
                     reached.count("ongoing");
                 }
-                Verdict::Unknown => reached.count("unknown"),
+                TransactionOutcome::Unknown => reached.count("unknown"),
             }
         }
         if steps == 0 {
@@ -243,12 +243,19 @@ fn commits_are_known_back_to_the_abort_before_them_and_while_the_producer_goes_o
         let mut all = endings.map(|ending| world.whole(ending)).to_vec();
         all.push(world.begin().unwrap());
         world.load(0);
-        let verdicts: Vec<Verdict> =
+        let verdicts: Vec<TransactionOutcome> =
             all.into_iter().map(|transaction| world.verdict(transaction)).collect();
-        let [commit, abort] = [Ending::Commit, Ending::Abort].map(Verdict::Decided);
+        let [commit, abort] = [Ending::Commit, Ending::Abort].map(TransactionOutcome::Decided);
         assert_eq!(
             verdicts,
-            [Verdict::Unknown, Verdict::Unknown, commit, commit, abort, Verdict::Ongoing]
+            [
+                TransactionOutcome::Unknown,
+                TransactionOutcome::Unknown,
+                commit,
+                commit,
+                abort,
+                TransactionOutcome::Ongoing
+            ]
         );
     }
 }
@@ -258,7 +265,7 @@ fn a_commit_is_known_before_its_marker_is_written() {
     let mut world = World::new(Protocol::V1);
     let divided = world.begin().unwrap();
     world.end(Ending::Commit).unwrap();
-    assert_eq!(world.verdict(divided), Verdict::Decided(Ending::Commit));
+    assert_eq!(world.verdict(divided), TransactionOutcome::Decided(Ending::Commit));
 }
 
 #[test]
@@ -282,13 +289,13 @@ fn after_a_cut_of_its_own_log_a_coordinator_commits_nothing_that_it_may_not_know
         let third = world.begin().unwrap();
         world.records.truncate(before_cut);
         world.load(before_cut);
-        assert_eq!(world.verdict(first), Verdict::Decided(Ending::Commit), "{kept}");
-        assert_eq!(world.verdict(third), Verdict::Unknown, "{kept}");
+        assert_eq!(world.verdict(first), TransactionOutcome::Decided(Ending::Commit), "{kept}");
+        assert_eq!(world.verdict(third), TransactionOutcome::Unknown, "{kept}");
         world.write_marker();
         assert_eq!(world.end(Ending::Commit), Err(TransactionError::UnknownProducer), "{kept}");
         world.init();
         assert_ne!(world.producer.id, third.producer.id, "{kept}");
-        assert_eq!(world.verdict(third), Verdict::Unknown, "{kept}");
+        assert_eq!(world.verdict(third), TransactionOutcome::Unknown, "{kept}");
         world.whole(Ending::Commit);
     }
 }

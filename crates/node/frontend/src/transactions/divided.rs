@@ -13,7 +13,7 @@ use walrus_broker::{
     replica::Coordinators,
 };
 use walrus_replication::DividedTransaction;
-use walrus_transactions::Verdict;
+use walrus_transactions::TransactionOutcome;
 use walrus_types::{
     TopicPartition,
     marker::{Ending, Marker},
@@ -66,9 +66,9 @@ impl Coordinators for Frontend {
             let mut endings = Vec::new();
             for transaction in &open {
                 endings.push(match verdicts.of(&metadata, id, transaction).1 {
-                    Verdict::Decided(ending) => Some(ending),
-                    Verdict::Unknown => Some(Ending::Abort),
-                    Verdict::Ongoing => None,
+                    TransactionOutcome::Decided(ending) => Some(ending),
+                    TransactionOutcome::Unknown => Some(Ending::Abort),
+                    TransactionOutcome::Ongoing => None,
                 });
             }
             Ok(endings)
@@ -121,11 +121,11 @@ async fn write_marker(
     frontend: &Frontend,
     partition: TopicPartition,
     open: &DividedTransaction,
-    verdict: Verdict,
+    verdict: TransactionOutcome,
 ) -> Result<(), String> {
     let ending = match verdict {
-        Verdict::Decided(ending) => ending,
-        Verdict::Ongoing | Verdict::Unknown => Ending::Abort,
+        TransactionOutcome::Decided(ending) => ending,
+        TransactionOutcome::Ongoing | TransactionOutcome::Unknown => Ending::Abort,
     };
     let marker = Marker { ending, coordinator_epoch: open.coordinator_epoch };
     let sender = MarkerSender::Cut(open.first);
@@ -134,7 +134,7 @@ async fn write_marker(
     written.await.map_err(|why| format!("a marker is not written: {why}"))?;
     let producer = open.producer.id;
     let first_offset = open.first;
-    if verdict == Verdict::Unknown {
+    if verdict == TransactionOutcome::Unknown {
         warn!(%partition, %producer, %first_offset, "a transaction at a cut of the log has no known outcome, and is aborted in this partition");
     } else {
         info!(%partition, %producer, %first_offset, ?ending, "a transaction at a cut of the log got its marker");

@@ -13,7 +13,7 @@ use tracing::info;
 use walrus_broker::{Broker, TRANSACTIONS_TOPIC, ask, partition::registry::Unavailable};
 use walrus_metadata::{CutCause, Feature, Metadata};
 use walrus_replication::DividedTransaction;
-use walrus_transactions::{Divided, State, Verdict};
+use walrus_transactions::{Divided, State, TransactionOutcome};
 use walrus_types::{Epoch, NodeId, ProducerId, TopicPartition};
 
 use super::{messages::ANSWER_MAX, shard::Shard};
@@ -42,7 +42,7 @@ pub struct Verdicts {
     /// The partitions of `__transaction_state` that were searched.
     searched: Vec<i32>,
     /// Each with its transactional id.
-    known: Vec<(Divided, String, Verdict)>,
+    known: Vec<(Divided, String, TransactionOutcome)>,
     /// For a plan: the transactions that have not ended yet, and include one of its partitions.
     pub ongoing: Vec<Ongoing>,
 }
@@ -55,7 +55,7 @@ pub struct Ongoing {
     pub since: Epoch,
     pub transactional_id: String,
     pub producer: ProducerId,
-    pub verdict: Verdict,
+    pub verdict: TransactionOutcome,
 }
 
 impl Verdicts {
@@ -65,11 +65,11 @@ impl Verdicts {
         metadata: &Metadata,
         id: TopicPartition,
         open: &DividedTransaction,
-    ) -> (Option<&str>, Verdict) {
+    ) -> (Option<&str>, TransactionOutcome) {
         let asked = as_coordinators_know(metadata, id, open);
         match self.known.iter().find(|(divided, ..)| Some(*divided) == asked) {
             Some((_, transactional_id, verdict)) => (Some(transactional_id), *verdict),
-            None => (None, Verdict::Unknown),
+            None => (None, TransactionOutcome::Unknown),
         }
     }
 }
@@ -179,18 +179,18 @@ async fn verdict(
     shard: &Shard,
     divided: Divided,
     purpose: &Purpose,
-) -> Result<Option<(String, Verdict)>, Unready> {
+) -> Result<Option<(String, TransactionOutcome)>, Unready> {
     let found = shard.look(|coordinator| coordinator.id_of(divided).map(str::to_owned))?;
     let Some(id) = found else { return Ok(None) };
     let decided = shard.decide(&id, |coordinator, at, out| {
         let verdict = coordinator.verdict(&id, divided);
-        if verdict == Verdict::Ongoing && *purpose == Purpose::End {
+        if verdict == TransactionOutcome::Ongoing && *purpose == Purpose::End {
             coordinator.abort(&id, at, out);
             info!(transactional_id = id, "a transaction is aborted: one of its partitions was cut");
         }
         Ok(verdict)
     });
-    let verdict = decided.await?.unwrap_or(Verdict::Unknown);
+    let verdict = decided.await?.unwrap_or(TransactionOutcome::Unknown);
     Ok(Some((id, verdict)))
 }
 
@@ -202,8 +202,8 @@ fn ongoing_in(
         let mut found = Vec::new();
         for (id, transaction) in coordinator.list() {
             let verdict = match transaction.state {
-                State::Ongoing => Verdict::Ongoing,
-                State::Prepare(ending) => Verdict::Decided(ending),
+                State::Ongoing => TransactionOutcome::Ongoing,
+                State::Prepare(ending) => TransactionOutcome::Decided(ending),
                 State::Empty | State::Complete(_) => continue,
             };
             for (&partition, &since) in transaction.history.partitions() {

@@ -28,7 +28,7 @@ use walrus_frontend::transactions::verdicts::{Purpose, Verdicts};
 use walrus_groups::Position;
 use walrus_metadata::{Feature, Metadata};
 use walrus_replication::DividedTransaction;
-use walrus_transactions::Verdict;
+use walrus_transactions::TransactionOutcome;
 use walrus_types::{NodeId, Offset, SegmentId, TopicPartition, marker::Ending};
 
 use self::{
@@ -69,7 +69,7 @@ impl Sketch {
     /// The document for a plan. `verdict` returns the transactional id and the outcome.
     fn planned(
         &self,
-        verdict: impl Fn(&DividedTransaction) -> (Option<String>, Verdict),
+        verdict: impl Fn(&DividedTransaction) -> (Option<String>, TransactionOutcome),
         readers: &Readers,
         listed: Listed,
     ) -> PlannedCut {
@@ -113,7 +113,7 @@ impl Sketch {
     /// The document for a log that is put together from copies, where no coordinator knows an
     /// outcome. `None` if the cut affects nobody.
     pub fn planned_alone(&self, readers: &Readers) -> Option<PlannedCut> {
-        let cut = self.planned(|_| (None, Verdict::Unknown), readers, Listed::Beyond);
+        let cut = self.planned(|_| (None, TransactionOutcome::Unknown), readers, Listed::Beyond);
         cut.affects_somebody().then_some(cut)
     }
 
@@ -137,11 +137,13 @@ impl Sketch {
     }
 }
 
-const fn outcome(verdict: Verdict) -> CutOutcome {
+const fn outcome(verdict: TransactionOutcome) -> CutOutcome {
     match verdict {
-        Verdict::Decided(Ending::Commit) => CutOutcome::Commit,
-        Verdict::Decided(Ending::Abort) | Verdict::Ongoing => CutOutcome::Abort,
-        Verdict::Unknown => CutOutcome::Unknown,
+        TransactionOutcome::Decided(Ending::Commit) => CutOutcome::Commit,
+        TransactionOutcome::Decided(Ending::Abort) | TransactionOutcome::Ongoing => {
+            CutOutcome::Abort
+        }
+        TransactionOutcome::Unknown => CutOutcome::Unknown,
     }
 }
 

@@ -10,7 +10,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 use walrus_checker::entry::InQueue;
-use walrus_kafka_client::{Client, Delivered, Limits, Security, Verdict, Worker};
+use walrus_kafka_client::{AcknowledgeType, Client, Delivered, Limits, Security, Worker};
 use walrus_playbook::{counts, spec::Consume};
 use walrus_types::chance::Chance;
 
@@ -108,7 +108,7 @@ pub(super) async fn acknowledge(
     reader: &Reader,
     worker: &mut Worker,
     delivered: &Delivered,
-    verdict: Verdict,
+    verdict: AcknowledgeType,
 ) -> Result<()> {
     let asked = work.clock.now_us();
     let note = |what| {
@@ -116,7 +116,7 @@ pub(super) async fn acknowledge(
             reader.in_queue(asked, delivered.page.partition, offset, what);
         }
     };
-    let finishes = matches!(verdict, Verdict::Accept | Verdict::Reject);
+    let finishes = matches!(verdict, AcknowledgeType::Accept | AcknowledgeType::Reject);
     // The request may take effect even if it fails, so the checker has to know of it before.
     if finishes {
         note(InQueue::Finishing);
@@ -194,9 +194,9 @@ impl Member<'_> {
         let verdict = match self.chance.below(100) {
             // Only a first delivery is held, so that a record delays the start offset only once.
             0 if delivered.count == 1 => return,
-            0..10 => Verdict::Release,
-            10..15 => Verdict::Reject,
-            _ => Verdict::Accept,
+            0..10 => AcknowledgeType::Release,
+            10..15 => AcknowledgeType::Reject,
+            _ => AcknowledgeType::Accept,
         };
         match acknowledge(self.work, &self.reader, worker, delivered, verdict).await {
             Ok(()) => self.work.tally.committed(),

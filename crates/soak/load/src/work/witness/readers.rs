@@ -11,7 +11,7 @@ use rdkafka::topic_partition_list::Offset;
 use tokio::runtime::Builder;
 use tokio::time::{sleep, timeout};
 use walrus_checker::entry::InQueue;
-use walrus_kafka_client::{Client, Delivered, Verdict};
+use walrus_kafka_client::{AcknowledgeType, Client, Delivered};
 use walrus_playbook::witnessed::Reply;
 
 use super::PARTITION;
@@ -169,8 +169,14 @@ impl Member<'_> {
             let asked = work.clock.now_us();
             for delivered in worker.fetch(RECORDS_MAX).await? {
                 self.received(&delivered, asked)?;
-                queue::acknowledge(work, &self.reader, &mut worker, &delivered, Verdict::Accept)
-                    .await?;
+                queue::acknowledge(
+                    work,
+                    &self.reader,
+                    &mut worker,
+                    &delivered,
+                    AcknowledgeType::Accept,
+                )
+                .await?;
             }
             let asked = work.clock.now_us();
             for start in self.client.group_offsets(self.group).await? {

@@ -10,7 +10,9 @@ use std::{
 use futures::future::{try_join, try_join_all};
 use tokio::time::sleep;
 use walrus_checker::entry::InQueue;
-use walrus_kafka_client::{Delivered, Error as ClientError, ResponseError, Verdict, Worker};
+use walrus_kafka_client::{
+    AcknowledgeType, Delivered, Error as ClientError, ResponseError, Worker,
+};
 use walrus_types::chance::Chance;
 
 use super::job::Job;
@@ -185,7 +187,7 @@ impl Queue<'_> {
                 self.reader.in_queue(delivered.page.partition, offset, what, asked);
             }
         };
-        let finishes = verdict != Verdict::Release;
+        let finishes = verdict != AcknowledgeType::Release;
         // The request may take effect even if it fails, so the checker has to know of it before.
         if finishes {
             note(InQueue::Finishing);
@@ -202,17 +204,17 @@ impl Queue<'_> {
         }
     }
 
-    fn draw_verdict(&self, delivered: &Delivered) -> Option<Verdict> {
+    fn draw_verdict(&self, delivered: &Delivered) -> Option<AcknowledgeType> {
         let mut random = self.random.borrow_mut();
         // Only a first delivery is held, so that a record delays the start offset only once.
         if delivered.count == 1 && random.below(100) < self.habits.hold_percent {
             None
         } else if random.below(100) < self.habits.release_percent {
-            Some(Verdict::Release)
+            Some(AcknowledgeType::Release)
         } else if random.below(100) < self.habits.reject_percent {
-            Some(Verdict::Reject)
+            Some(AcknowledgeType::Reject)
         } else {
-            Some(Verdict::Accept)
+            Some(AcknowledgeType::Accept)
         }
     }
 

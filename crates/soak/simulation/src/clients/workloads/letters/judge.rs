@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_admin_api::queue::{FINGERPRINT_FIELD, LETTER_HEADER, OMITTED_FIELD};
-use walrus_kafka_client::Verdict;
+use walrus_kafka_client::AcknowledgeType;
 use walrus_wire::records;
 
 use crate::clients::records::Record;
@@ -33,11 +33,11 @@ pub(super) struct Evidence<'a> {
 }
 
 /// What the worker does with the record at this offset, each time that it gets it.
-pub(super) const fn verdict_for(offset: i64) -> Verdict {
+pub(super) const fn verdict_for(offset: i64) -> AcknowledgeType {
     match offset % 4 {
-        0 => Verdict::Reject,
-        1 => Verdict::Release,
-        _ => Verdict::Accept,
+        0 => AcknowledgeType::Reject,
+        1 => AcknowledgeType::Release,
+        _ => AcknowledgeType::Accept,
     }
 }
 
@@ -73,7 +73,7 @@ impl Evidence<'_> {
             }
         }
         for offset in 0..self.finished_below {
-            if verdict_for(offset) != Verdict::Accept && !with_letter.contains(&offset) {
+            if verdict_for(offset) != AcknowledgeType::Accept && !with_letter.contains(&offset) {
                 return Err(format!("offset {offset} was given up, but has no dead letter"));
             }
         }
@@ -95,12 +95,12 @@ impl Evidence<'_> {
         let verdict = verdict_for(offset);
         // Faults can use up the attempts of any record. If its leader fails before it has saved
         // that, the next leader delivers the record again, and it may be accepted after its letter.
-        if verdict == Verdict::Accept && self.settled_at_once.contains(&offset) {
+        if verdict == AcknowledgeType::Accept && self.settled_at_once.contains(&offset) {
             return Err("is about an accepted record");
         }
         let count: u8 = letter.field("delivery.count").parse().unwrap_or(0);
         let is_true = if letter.field("message").contains("rejected") {
-            verdict == Verdict::Reject && (1..=ATTEMPTS_MAX).contains(&count)
+            verdict == AcknowledgeType::Reject && (1..=ATTEMPTS_MAX).contains(&count)
         } else {
             count == ATTEMPTS_MAX
         };

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_admin_api::link::LinkAction;
-use walrus_kafka_client::{Error, Verdict, Worker};
+use walrus_kafka_client::{AcknowledgeType, Error, Worker};
 use walrus_metadata::Metadata;
 
 use super::configs::on_each_node;
@@ -151,7 +151,7 @@ async fn accept(
                 delivered.insert((partition, Record::of(partition, record).offset));
                 true
             })?;
-            worker.acknowledge(delivery, Verdict::Accept).await?;
+            worker.acknowledge(delivery, AcknowledgeType::Accept).await?;
         }
         if deliveries.is_empty() {
             reached = starts(site).await?;
