@@ -45,7 +45,7 @@ pub struct Holdings {
 
 /// What a partition gets back.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Plan {
+pub struct PartitionRestore {
     pub id: TopicPartition,
     pub log_start: Offset,
     /// The entries of the chain that have objects, in order.
@@ -99,7 +99,7 @@ impl Holdings {
     }
 
     /// What the partition gets back, whose chain in the snapshot is `chain`.
-    pub fn plan(&self, snapshot: &Metadata, id: TopicPartition, chain: &Chain) -> Plan {
+    pub fn plan(&self, snapshot: &Metadata, id: TopicPartition, chain: &Chain) -> PartitionRestore {
         self.plan_along(snapshot, id, chain, chain)
     }
 
@@ -121,7 +121,7 @@ impl Holdings {
         id: TopicPartition,
         chain: &Chain,
         known: &Chain,
-    ) -> Plan {
+    ) -> PartitionRestore {
         let search = Search { holdings: self, snapshot, id };
         let chain = &search.unfold_around_gaps(chain);
         let mut best = search.plan(chain, known, Preference::Known);
@@ -140,7 +140,7 @@ impl Holdings {
 
 impl Search<'_> {
     /// Takes one segment after the other, and then the tail.
-    fn plan(&self, chain: &Chain, known: &Chain, preference: Preference) -> Plan {
+    fn plan(&self, chain: &Chain, known: &Chain, preference: Preference) -> PartitionRestore {
         let pieces = self.usable_pieces(chain);
         let start = self.first_readable(chain, known, &pieces, preference);
         let mut sealed = self.segments_from(start, chain, known, preference);
@@ -156,7 +156,7 @@ impl Search<'_> {
             tail.clear();
         }
         let (seen_end, seen_epoch) = self.seen(chain, start..end);
-        Plan {
+        PartitionRestore {
             id: self.id,
             log_start,
             last: self.last_segment(chain, &sealed),
@@ -420,7 +420,7 @@ impl Adoption {
     }
 }
 
-impl Plan {
+impl PartitionRestore {
     /// The size of its batches.
     pub fn bytes(&self) -> u64 {
         let sealed: u64 = self.sealed.iter().map(|segment| segment.bytes).sum();

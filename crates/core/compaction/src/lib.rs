@@ -21,7 +21,7 @@ mod survivors;
 
 pub use error::CompactionError;
 pub use mark::{Counted, Marked, Marking};
-pub use plan::{Joining, Plan, Policy, RECORDS_PER_RUN_MAX, groups};
+pub use plan::{CompactionPlan, Joining, Policy, RECORDS_PER_RUN_MAX, groups};
 pub use rewrite::Rewriting;
 pub use sort::{NewScratch, Scratch};
 pub use survivors::Survivors;

@@ -18,7 +18,7 @@ use walrus_wire::records::Records;
 
 use crate::{
     error::CompactionError,
-    plan::Plan,
+    plan::CompactionPlan,
     sort::{NewScratch, Sorter},
     survivors::Survivors,
 };
@@ -69,7 +69,7 @@ pub struct Marking {
 impl Marking {
     /// Uses `memory_bytes` for keys, and scratch files if there are more.
     #[must_use]
-    pub fn new(plan: &Plan, memory_bytes: usize, new_scratch: NewScratch) -> Self {
+    pub fn new(plan: &CompactionPlan, memory_bytes: usize, new_scratch: NewScratch) -> Self {
         Self {
             log_start: plan.log_start,
             cleaned_to: plan.before.to,

@@ -59,7 +59,7 @@ pub struct Policy {
 
 /// One run over a partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Plan {
+pub struct CompactionPlan {
     /// The segments from the log start on. Never empty.
     pub inputs: Vec<(SegmentKey, Sealed)>,
     pub log_start: Offset,
@@ -71,7 +71,7 @@ pub struct Plan {
     pub keeps_markers: bool,
 }
 
-impl Plan {
+impl CompactionPlan {
     /// The run that is due, if one is. No record at or after `last_stable` takes part: it may
     /// still be aborted, and then it must not have replaced an older one.
     #[must_use]
@@ -161,7 +161,12 @@ impl Plan {
 /// Segments between which records were lost are never joined: clients
 /// find a truncation by their epochs.
 #[must_use]
-pub fn groups(plan: &Plan, chain: &Chain, marked: &Marked, joining: Joining) -> Vec<Range<usize>> {
+pub fn groups(
+    plan: &CompactionPlan,
+    chain: &Chain,
+    marked: &Marked,
+    joining: Joining,
+) -> Vec<Range<usize>> {
     let mut groups: Vec<(Range<usize>, u64, bool)> = Vec::new();
     for (at, ((key, sealed), counted)) in plan.inputs.iter().zip(&marked.segments).enumerate() {
         let all = counted.records.end - counted.records.start;

@@ -28,7 +28,7 @@ pub struct Past(Vec<Mark>);
 
 /// What a mark that a witness remembers says about a node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub enum MarkComparison {
     /// The node has passed that mark.
     Passed,
     /// Its disk is older than that mark. It may lack records, metadata and votes.
@@ -65,9 +65,9 @@ impl Past {
         last.count = last.count.saturating_add(1);
     }
 
-    pub fn judge(&self, remembered: Mark) -> Verdict {
+    pub fn judge(&self, remembered: Mark) -> MarkComparison {
         let (Some(oldest), Some(newest)) = (self.0.first(), self.0.last()) else {
-            return Verdict::SetBack;
+            return MarkComparison::SetBack;
         };
         let is_forgotten = remembered.broker_epoch < oldest.broker_epoch;
         let reaches = |last: &Mark| {
@@ -75,11 +75,11 @@ impl Past {
             last.broker_epoch == remembered.broker_epoch && has_count
         };
         if is_forgotten || self.0.iter().any(reaches) {
-            Verdict::Passed
+            MarkComparison::Passed
         } else if remembered.broker_epoch < newest.broker_epoch {
-            Verdict::SetBackEarlier
+            MarkComparison::SetBackEarlier
         } else {
-            Verdict::SetBack
+            MarkComparison::SetBack
         }
     }
 
@@ -87,7 +87,7 @@ impl Past {
     /// has not passed, because that is the evidence.
     pub fn witnessed(&self, remembered: Option<Mark>) -> Option<Mark> {
         match remembered {
-            Some(evidence) if self.judge(evidence) != Verdict::Passed => Some(evidence),
+            Some(evidence) if self.judge(evidence) != MarkComparison::Passed => Some(evidence),
             Some(_) | None => self.mark(),
         }
     }

@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// The error is the invariant that is broken.
-type Verdict = Result<(), &'static str>;
+type InvariantCheck = Result<(), &'static str>;
 
 impl Metadata {
     /// Asserts the invariants of the links, and of the topics and partitions that have changed since
@@ -42,12 +42,12 @@ impl Metadata {
     }
 
     /// Checks all invariants of all links, topics and partitions.
-    pub(crate) fn verify_links(&self) -> Verdict {
+    pub(crate) fn verify_links(&self) -> InvariantCheck {
         self.verify_link_list()?;
         self.topics.iter().try_for_each(|(_, topic)| self.verify_topic(topic))
     }
 
-    fn verify_link_changes(&self, before: &Self) -> Verdict {
+    fn verify_link_changes(&self, before: &Self) -> InvariantCheck {
         self.verify_link_list()?;
         let mut changes = Vec::new();
         self.topics.diff(&before.topics, Arc::ptr_eq, &mut |_, change| changes.push(change));
@@ -67,7 +67,7 @@ impl Metadata {
     }
 
     /// Checks what holds for all links together. There are only a few.
-    fn verify_link_list(&self) -> Verdict {
+    fn verify_link_list(&self) -> InvariantCheck {
         if self.links.with_registry().count() > 1 {
             return Err("two links have a registry");
         }
@@ -82,7 +82,7 @@ impl Metadata {
         Ok(())
     }
 
-    fn verify_topic(&self, topic: &Topic) -> Verdict {
+    fn verify_topic(&self, topic: &Topic) -> InvariantCheck {
         if topic.linked().is_some_and(|linked| self.link(&linked.link).is_none()) {
             return Err("a mirror has no link");
         }
@@ -90,7 +90,7 @@ impl Metadata {
     }
 }
 
-fn verify_changed_partitions(old: &Topic, new: &Topic) -> Verdict {
+fn verify_changed_partitions(old: &Topic, new: &Topic) -> InvariantCheck {
     let mut chains = Vec::new();
     new.partitions.diff(&old.partitions, Arc::ptr_eq, &mut |_, change| match change {
         Change::Added(chain) | Change::Changed { new: chain, .. } => chains.push(chain),
@@ -100,7 +100,7 @@ fn verify_changed_partitions(old: &Topic, new: &Topic) -> Verdict {
 }
 
 /// `topic` is the state of the partition's topic in its link, if it has one.
-fn verify_partition(topic: Option<&LinkedTopic>, chain: &Chain) -> Verdict {
+fn verify_partition(topic: Option<&LinkedTopic>, chain: &Chain) -> InvariantCheck {
     let Some(partition) = chain.linked() else { return Ok(()) };
     verify_writer(topic, chain, partition)?;
     verify_cuts(chain, partition)
@@ -111,7 +111,7 @@ fn verify_writer(
     topic: Option<&LinkedTopic>,
     chain: &Chain,
     partition: &LinkedPartition,
-) -> Verdict {
+) -> InvariantCheck {
     if partition.is_mirror {
         let topic = topic.ok_or("a mirror has no link")?;
         // A demoted topic keeps the flag, and its partitions do become mirrors.
@@ -127,7 +127,7 @@ fn verify_writer(
 }
 
 /// Checks that what the partition records about its past is before its open segment.
-fn verify_cuts(chain: &Chain, partition: &LinkedPartition) -> Verdict {
+fn verify_cuts(chain: &Chain, partition: &LinkedPartition) -> InvariantCheck {
     let open = chain.open.key;
     if let Some(cut) = &partition.cut {
         if partition.is_mirror {

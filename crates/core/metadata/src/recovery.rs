@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use walrus_types::{BrokerEpoch, Epoch, SegmentId, TimestampMs, TopicPartition};
 
-pub use self::chain::Kept;
+pub use self::chain::RecoveredRange;
 use crate::{
     bucket::Staged,
     features::{self, FeatureLevel, Features},
@@ -41,7 +41,7 @@ pub type Survivors = BTreeMap<ReplicaId, BTreeMap<SegmentId, SealedAt>>;
 #[derive(Debug)]
 pub struct Recovery {
     pub metadata: Metadata,
-    pub partitions: BTreeMap<TopicPartition, Kept>,
+    pub partitions: BTreeMap<TopicPartition, RecoveredRange>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

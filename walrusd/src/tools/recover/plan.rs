@@ -11,7 +11,7 @@ use walrus_admin_api::{
 };
 use walrus_metadata::{
     FeatureLevel, Metadata, NodeState,
-    recovery::{Kept, Recovery},
+    recovery::{RecoveredRange, Recovery},
 };
 use walrus_types::{NodeId, Offset, time::Utc};
 
@@ -25,7 +25,7 @@ pub(super) struct Plan {
     pub(super) removed: Vec<NodeId>,
     metadata_version: u64,
     /// By name, each with its partitions in order.
-    topics: BTreeMap<String, Vec<Kept>>,
+    topics: BTreeMap<String, Vec<RecoveredRange>>,
     /// By topic: the offsets that a restore would keep and the recovery does not. `None` if no
     /// bucket was read.
     only_by_restore: Option<BTreeMap<String, u64>>,
@@ -44,7 +44,7 @@ impl Plan {
         let survivors: Vec<NodeId> = all.iter().map(|survivor| survivor.replica.node).collect();
         let members = old.nodes().iter().filter(|(_, node)| node.state != NodeState::Removed);
         let removed = members.map(|(id, _)| *id).filter(|id| !survivors.contains(id)).collect();
-        let mut topics: BTreeMap<String, Vec<Kept>> = BTreeMap::new();
+        let mut topics: BTreeMap<String, Vec<RecoveredRange>> = BTreeMap::new();
         for (id, kept) in &recovery.partitions {
             let topic = old.topic(id.topic).expect("a partition has a topic");
             topics.entry(topic.name.to_string()).or_default().push(*kept);
@@ -150,7 +150,7 @@ impl fmt::Display for Plan {
         let width = self.topics.keys().map(String::len).fold(5, usize::max);
         writeln!(f, "{:width$}  PARTITIONS  OFFSETS KEPT  ONLY IN BUCKET  LOST AT LEAST", "TOPIC")?;
         for (name, all) in &self.topics {
-            let sum = |of: fn(&Kept) -> u64| all.iter().map(of).sum::<u64>();
+            let sum = |of: fn(&RecoveredRange) -> u64| all.iter().map(of).sum::<u64>();
             let count = all.len();
             let kept = sum(|partition| partition.end.since(partition.start));
             let bucket = sum(|partition| partition.from_bucket);

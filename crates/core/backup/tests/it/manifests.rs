@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use walrus_backup::{
     manifest::{self, Manifest, to_unfold},
     names::{Object, ObjectName},
-    restore::{Holdings, Plan},
+    restore::{Holdings, PartitionRestore},
     sweep::{Sweep, Window},
     tail::Piece,
 };
@@ -116,11 +116,11 @@ impl World {
         Piece { segment, leader: NodeId(1), from, to: from.plus(6), position: 0, bytes: 1 }
     }
 
-    fn plan(&self) -> Plan {
+    fn plan(&self) -> PartitionRestore {
         self.plan_with(Vec::new())
     }
 
-    fn plan_with(&self, pieces: Vec<(usize, Piece)>) -> Plan {
+    fn plan_with(&self, pieces: Vec<(usize, Piece)>) -> PartitionRestore {
         let id = partition(0);
         let names = self.segments.keys().chain(self.manifests.keys());
         let objects = names.map(|name| (*name, 101)).collect();
@@ -175,7 +175,7 @@ fn run(seed: u64) -> Reached {
     world.settle();
     world.sweep();
     assert_eq!(world.segments.len() + 1, world.chain().segments(), "expired objects are deleted");
-    let Plan { log_start, end, .. } = world.plan();
+    let PartitionRestore { log_start, end, .. } = world.plan();
     assert_eq!((log_start, end), (world.chain().log_start(), world.chain().open().key.base));
     reached
 }

@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use walrus_backup::{
     follow,
     names::{Object, ObjectName},
-    restore::{Adoption, Holdings, Plan},
+    restore::{Adoption, Holdings, PartitionRestore},
     sweep::{Sweep, Window},
 };
 use walrus_metadata::{
@@ -205,7 +205,7 @@ impl World {
     }
 }
 
-fn plans(snapshot: &Metadata, objects: &Objects, at: TimestampMs) -> Vec<Plan> {
+fn plans(snapshot: &Metadata, objects: &Objects, at: TimestampMs) -> Vec<PartitionRestore> {
     let there = objects.iter().filter(|(_, (written, _))| *written <= at);
     let objects_then = there.map(|(name, (_, object))| (*name, object.bytes + 1)).collect();
     let mut holdings = Holdings { objects: objects_then, ..Holdings::default() };
@@ -260,7 +260,7 @@ fn reader() -> Metadata {
 }
 
 /// The cluster after the restore. Each of its states survives a snapshot.
-fn restored(snapshot: &Metadata, plans: &[Plan]) -> Metadata {
+fn restored(snapshot: &Metadata, plans: &[PartitionRestore]) -> Metadata {
     let source = snapshot.topics().next().unwrap();
     let how = Adoption { restore: 2, jumps: 1 };
     let chains = plans.iter().map(|plan| plan.chain(None, how)).collect();

@@ -9,7 +9,9 @@ use std::{
     },
 };
 
-use walrus_compaction::{Joining, Marked, Marking, Plan, Policy, Rewriting, Scratch, groups};
+use walrus_compaction::{
+    CompactionPlan, Joining, Marked, Marking, Policy, Rewriting, Scratch, groups,
+};
 use walrus_metadata::{
     Chain, Command, Compact, CompactStep, Coverage, Digest, Metadata, Placement, Reason, Replace,
     Reply, Roll, SealedAt, SegmentKey,
@@ -123,7 +125,7 @@ impl World {
         matches!(reply, Reply::Compacted(Ok(())))
     }
 
-    fn mark(&mut self, plan: &Plan) -> Marked {
+    fn mark(&mut self, plan: &CompactionPlan) -> Marked {
         let spilled = Arc::new(AtomicBool::new(false));
         let tell = Arc::clone(&spilled);
         let scratch = Box::new(move || {
@@ -151,7 +153,8 @@ impl World {
             keeps_markers: self.keeps_markers,
         };
         let chain = self.chain().clone();
-        let Some(plan) = Plan::due(&chain, policy, self.log.last_stable(), self.now) else {
+        let Some(plan) = CompactionPlan::due(&chain, policy, self.log.last_stable(), self.now)
+        else {
             return;
         };
         let begin = CompactStep::Begin(chain.open().leader);

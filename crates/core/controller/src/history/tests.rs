@@ -17,17 +17,21 @@ fn past(ends: &[(u64, u64)]) -> Past {
 fn a_disk_is_set_back_if_its_past_lacks_a_mark_that_a_witness_remembers() {
     let ours = past(&[(3, 10), (5, 7)]);
     for (what, remembered, expected) in [
-        ("the newest mark", mark(5, 7), Verdict::Passed),
-        ("a witness that is behind, or was set back itself", mark(3, 2), Verdict::Passed),
-        ("a broker epoch that is forgotten", mark(2, 99), Verdict::Passed),
-        ("a snapshot of the same broker epoch", mark(5, 8), Verdict::SetBack),
-        ("a snapshot from before a restart", mark(6, 0), Verdict::SetBack),
-        ("a snapshot that has run since", mark(3, 11), Verdict::SetBackEarlier),
-        ("a broker epoch of a clone", mark(4, 0), Verdict::SetBackEarlier),
+        ("the newest mark", mark(5, 7), MarkComparison::Passed),
+        ("a witness that is behind, or was set back itself", mark(3, 2), MarkComparison::Passed),
+        ("a broker epoch that is forgotten", mark(2, 99), MarkComparison::Passed),
+        ("a snapshot of the same broker epoch", mark(5, 8), MarkComparison::SetBack),
+        ("a snapshot from before a restart", mark(6, 0), MarkComparison::SetBack),
+        ("a snapshot that has run since", mark(3, 11), MarkComparison::SetBackEarlier),
+        ("a broker epoch of a clone", mark(4, 0), MarkComparison::SetBackEarlier),
     ] {
         assert_eq!(ours.judge(remembered), expected, "{what}");
     }
-    assert_eq!(Past::default().judge(mark(1, 0)), Verdict::SetBack, "a disk from before the marks");
+    assert_eq!(
+        Past::default().judge(mark(1, 0)),
+        MarkComparison::SetBack,
+        "a disk from before the marks"
+    );
 }
 
 #[test]
@@ -41,7 +45,7 @@ fn no_number_of_restarts_makes_a_node_fail_a_mark_that_it_has_shown() {
             shown.extend(ours.mark());
             ours.advance();
         }
-        assert!(shown.iter().all(|earlier| ours.judge(*earlier) == Verdict::Passed));
+        assert!(shown.iter().all(|earlier| ours.judge(*earlier) == MarkComparison::Passed));
     }
     assert_eq!(ours.0.len(), EPOCHS_MAX);
 }

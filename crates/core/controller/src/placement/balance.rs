@@ -110,7 +110,7 @@ pub fn rebalance(nodes: &Nodes, segments: &[LedSegment<'_>], limit: usize) -> Ve
     let mut hottest: Vec<LedSegment<'_>> = segments.to_vec();
     hottest.sort_by_key(|s| (std::cmp::Reverse(s.hotness), s.partition, s.epoch));
     let free = hottest.iter().map(|s| s.moving_to.is_none() && nodes.is_alive(s.leader)).collect();
-    let mut plan = Plan {
+    let mut plan = Balancer {
         nodes: nodes.clone(),
         segments: hottest,
         free,
@@ -133,7 +133,7 @@ pub fn rebalance(nodes: &Nodes, segments: &[LedSegment<'_>], limit: usize) -> Ve
     plan.moves
 }
 
-struct Plan<'a> {
+struct Balancer<'a> {
     /// With the loads after all moves.
     nodes: Nodes,
     /// Busiest first.
@@ -149,7 +149,7 @@ struct Plan<'a> {
     awaited: BTreeSet<NodeId>,
 }
 
-impl Plan<'_> {
+impl Balancer<'_> {
     fn level_leaders(&mut self, copying: Copying) {
         self.copying = copying;
         while self.moves.len() < self.limit && self.level_traffic() {}

@@ -17,7 +17,7 @@ use crate::{
 
 /// The numbers are of offsets. Records after the last known offset may be lost too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct Kept {
+pub struct RecoveredRange {
     pub start: Offset,
     pub end: Offset,
     /// Kept, and only in the bucket.
@@ -41,7 +41,7 @@ pub(super) struct Cut<'a> {
 type Link = (SegmentKey, Sealed);
 
 impl Cut<'_> {
-    pub(super) fn apply(&self, id: TopicPartition, chain: &mut Chain) -> Kept {
+    pub(super) fn apply(&self, id: TopicPartition, chain: &mut Chain) -> RecoveredRange {
         let log_start = chain.log_start;
         let left = chain.chain().filter_map(|link| Some((link.key(), self.left_of(id, link)?)));
         let left: Vec<Link> = left.filter(|(_, sealed)| sealed.end > log_start).collect();
@@ -59,7 +59,7 @@ impl Cut<'_> {
         chain.forget_outdated();
         self.reopen(id, chain, start..end);
         let only_in_bucket = kept.iter().filter(|(_, sealed)| sealed.replicas.is_empty());
-        Kept {
+        RecoveredRange {
             start,
             end,
             from_bucket: only_in_bucket.map(offsets).sum(),

@@ -18,7 +18,7 @@ use crate::map::Change;
 const CHECKED_WHOLE_MAX: usize = 256;
 
 /// The error is the invariant that is broken.
-type Verdict = Result<(), &'static str>;
+type InvariantCheck = Result<(), &'static str>;
 
 impl Schemas {
     /// Asserts the invariants for what has changed since `before`, at a cost that depends only on
@@ -35,7 +35,7 @@ impl Schemas {
     }
 
     /// Checks all invariants. A snapshot must pass this, so that [`Self::check`] can rely on them.
-    pub(super) fn verify(&self) -> Verdict {
+    pub(super) fn verify(&self) -> InvariantCheck {
         self.verify_revisions()?;
         for (place, version) in &self.versions {
             self.verify_version(place, version)?;
@@ -54,7 +54,7 @@ impl Schemas {
     }
 
     /// Checks the versions that were added, changed or removed since `before`, and their schemas.
-    fn verify_changes(&self, before: &Self) -> Verdict {
+    fn verify_changes(&self, before: &Self) -> InvariantCheck {
         self.verify_revisions()?;
         let mut changes = Vec::new();
         self.versions.diff(&before.versions, Version::eq, &mut |place, change| {
@@ -82,14 +82,14 @@ impl Schemas {
         Ok(())
     }
 
-    fn verify_revisions(&self) -> Verdict {
+    fn verify_revisions(&self) -> InvariantCheck {
         if self.shared_revision > self.revision {
             return Err("the shared revision of the schemas is still to come");
         }
         Ok(())
     }
 
-    fn verify_version(&self, place: &SubjectVersion, version: &Version) -> Verdict {
+    fn verify_version(&self, place: &SubjectVersion, version: &Version) -> InvariantCheck {
         let id = version.schema_id(place);
         if self.get(&id).is_none() {
             return Err("a version has no schema");
@@ -103,7 +103,7 @@ impl Schemas {
         Ok(())
     }
 
-    fn verify_removed_version(&self, place: &SubjectVersion, version: &Version) -> Verdict {
+    fn verify_removed_version(&self, place: &SubjectVersion, version: &Version) -> InvariantCheck {
         if self.referrers(place).next().is_some() {
             return Err("a reference names no version");
         }
@@ -113,7 +113,7 @@ impl Schemas {
         Ok(())
     }
 
-    fn verify_schema(&self, id: &SchemaId, schema: &Arc<Schema>) -> Verdict {
+    fn verify_schema(&self, id: &SchemaId, schema: &Arc<Schema>) -> InvariantCheck {
         if self.uses(id).next().is_none() {
             return Err("a schema has no version");
         }
@@ -138,7 +138,7 @@ impl Schemas {
     }
 
     /// New ids follow the last one of their context, so a greater one would be given out again.
-    fn verify_given_out(&self, id: &SchemaId) -> Verdict {
+    fn verify_given_out(&self, id: &SchemaId) -> InvariantCheck {
         if self.last_ids.get(&id.context).is_none_or(|last| *last < id.number) {
             return Err("a schema id is above the last one of its context");
         }
@@ -146,7 +146,7 @@ impl Schemas {
     }
 
     /// The indexes have every entry that they need. With the right sizes they have no other one.
-    fn verify_index_sizes(&self) -> Verdict {
+    fn verify_index_sizes(&self) -> InvariantCheck {
         let mut references = 0;
         let mut digests = 0;
         for (id, schema) in &self.schemas {
@@ -162,7 +162,7 @@ impl Schemas {
         Ok(())
     }
 
-    fn verify_bytes(&self) -> Verdict {
+    fn verify_bytes(&self) -> InvariantCheck {
         let schemas = self.schemas.iter().map(|(_, schema)| schema.bytes());
         let versions = self.versions.iter().map(|(place, _)| version_bytes(place));
         let settings =

@@ -2,7 +2,7 @@
 
 use walrus_metadata::{
     BucketChange, ClientEpoch, Command, Metadata, Prune, Reply, SealedAt,
-    recovery::{Kept, Recovery, RecoveryRefusal, Survivors},
+    recovery::{RecoveredRange, Recovery, RecoveryRefusal, Survivors},
 };
 use walrus_testing::metadata::{self as fake, NOW, member, partition};
 use walrus_types::{Epoch, Offset, PartitionIndex, SegmentId};
@@ -51,7 +51,7 @@ fn a_partition_keeps_the_longest_stretch_that_the_survivors_have() {
         let Recovery { metadata, partitions } = recover(&cluster(), ends);
         let start = Offset(start);
         let end = Offset(end);
-        let expected = Kept { start, end, from_bucket: 0, lost, beyond_gap };
+        let expected = RecoveredRange { start, end, from_bucket: 0, lost, beyond_gap };
         assert_eq!(partitions[&partition(0)], expected, "{why}");
         let chain = metadata.partition(partition(0)).unwrap();
         let disks = survivors(&cluster(), ends);

@@ -82,7 +82,7 @@ impl PartitionLeader {
             Some(kept) if kept.is_over(serial) => {}
             Some(kept) => *kept = LatestTransaction { serial, is_decided: true, ..*kept },
             None => {
-                self.keep(producer, LatestTransaction { epoch: None, serial, is_decided: true })
+                self.keep(producer, LatestTransaction { epoch: None, serial, is_decided: true });
             }
         }
     }

@@ -31,9 +31,14 @@ const WRITER_IS_OPEN: &str = "the writer allows any additional property, so its 
     this one with another type; set additionalProperties to false from the first version on, or \
     compatibilityPolicy=LENIENT";
 
-type Verdict = Result<(), Fault>;
+type Compatibility = Result<(), Fault>;
 
-pub(crate) fn reads(reader: &Schema, writer: &Schema, policy: Policy, budget: &Budget) -> Verdict {
+pub(crate) fn reads(
+    reader: &Schema,
+    writer: &Schema,
+    policy: Policy,
+    budget: &Budget,
+) -> Compatibility {
     let mut comparison = Comparison {
         reader_schema: reader,
         writer_schema: writer,
@@ -80,7 +85,7 @@ struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
-    fn covers(&mut self, reader: Link, mut writer: Written) -> Verdict {
+    fn covers(&mut self, reader: Link, mut writer: Written) -> Compatibility {
         let _depth = self.budget.enter()?;
         writer.types = writer.types.and(self.writer_types(writer.link));
         if writer.types == Types::NONE
@@ -116,7 +121,7 @@ impl Comparison<'_> {
 
     /// Each value of the writer fulfils all of the writer's conditions. So it is enough that the
     /// reader covers one of them.
-    fn take_writer_apart(&mut self, reader: Link, writer: Written) -> Verdict {
+    fn take_writer_apart(&mut self, reader: Link, writer: Written) -> Compatibility {
         let node = &self.writer_schema[writer.link];
         if let Some(link) = node.sole_target() {
             return self.covers(reader, Written { link, ..writer });
@@ -147,7 +152,7 @@ impl Comparison<'_> {
     }
 
     /// Tries each value that the writer lists, unless the writer's other keywords exclude it.
-    fn covers_values(&self, reader: Link, writer: Written, values: &Values) -> Verdict {
+    fn covers_values(&self, reader: Link, writer: Written, values: &Values) -> Compatibility {
         let validator = |schema| Validator {
             schema,
             formats: Formats::Ignored,
@@ -171,7 +176,7 @@ impl Comparison<'_> {
     }
 
     /// A value must fulfil all of the reader's conditions. So each of them must cover the writer.
-    fn take_reader_apart(&mut self, reader: Link, writer: Written) -> Verdict {
+    fn take_reader_apart(&mut self, reader: Link, writer: Written) -> Compatibility {
         let reader_node = &self.reader_schema[reader];
         let writer_node = &self.writer_schema[writer.link];
         require!(
@@ -214,7 +219,7 @@ impl Comparison<'_> {
 
     /// Checks that the writer can be split into parts, each of which one of `readers` covers. The
     /// parts are its alternatives, or the whole writer, or its types.
-    fn alternatives_cover(&mut self, readers: &[Link], writer: Written) -> Verdict {
+    fn alternatives_cover(&mut self, readers: &[Link], writer: Written) -> Compatibility {
         let mut splits: Vec<Vec<Written>> = Vec::new();
         for alternatives in self.writer_schema[writer.link].alternative_lists() {
             self.budget.scan(alternatives.len())?;
@@ -233,7 +238,7 @@ impl Comparison<'_> {
 
     /// Two versions mostly have their alternatives in the same order. So the search continues where
     /// the last one has ended, and two long lists are compared in one pass.
-    fn some_alternative_covers(&mut self, readers: &[Link], writer: Written) -> Verdict {
+    fn some_alternative_covers(&mut self, readers: &[Link], writer: Written) -> Compatibility {
         let Some(&Link(list)) = readers.first() else { return Err(no_alternative_covers()) };
         let start = self.last_covering.get(&list).copied().unwrap_or(0);
         let attempts = (start..readers.len()).chain(0..start).map(|position| {
@@ -245,7 +250,7 @@ impl Comparison<'_> {
     }
 
     /// The meaning of these keywords depends on all keywords beside them, and some have changed.
-    fn reject_unevaluated(&self, link: Option<Link>, keyword: &str) -> Verdict {
+    fn reject_unevaluated(&self, link: Option<Link>, keyword: &str) -> Compatibility {
         require!(
             self.reader_schema[link.unwrap_or(Link::ANY)].accepts_everything(),
             "changes beside {keyword} cannot be judged; use additionalProperties or items"
@@ -253,7 +258,7 @@ impl Comparison<'_> {
         Ok(())
     }
 
-    fn compare_items(&mut self, reader: &ArrayRules, writer: &ArrayRules) -> Verdict {
+    fn compare_items(&mut self, reader: &ArrayRules, writer: &ArrayRules) -> Compatibility {
         // The first position after both prefixes stands for all later ones.
         for position in 0..=reader.prefix.len().max(writer.prefix.len()) {
             let reader_item = reader.item(position).unwrap_or(Link::ANY);
@@ -263,7 +268,7 @@ impl Comparison<'_> {
         Ok(())
     }
 
-    fn compare_required(&self, reader: &ObjectRules, writer: &ObjectRules) -> Verdict {
+    fn compare_required(&self, reader: &ObjectRules, writer: &ObjectRules) -> Compatibility {
         self.budget.spend(reader.required.len() + writer.required.len())?;
         let writer_requires = BTreeSet::from_iter(&writer.required);
         for name in &reader.required {
@@ -276,7 +281,11 @@ impl Comparison<'_> {
     }
 
     /// Compares each property that one of the two nodes names.
-    fn compare_named_properties(&mut self, reader: &ObjectRules, writer: &ObjectRules) -> Verdict {
+    fn compare_named_properties(
+        &mut self,
+        reader: &ObjectRules,
+        writer: &ObjectRules,
+    ) -> Compatibility {
         let only_written = writer.properties.keys();
         let only_written = only_written.filter(|name| !reader.properties.contains_key(*name));
         for name in reader.properties.keys().chain(only_written) {
@@ -291,7 +300,7 @@ impl Comparison<'_> {
         reader: &ObjectRules,
         writer: &ObjectRules,
         name: &str,
-    ) -> Verdict {
+    ) -> Compatibility {
         let writer_nodes = self.writer_schema.property_nodes(writer, name, self.budget)?;
         let reader_nodes = self.reader_schema.property_nodes(reader, name, self.budget)?;
         if !reader_nodes.is_complete {
@@ -324,7 +333,7 @@ impl Comparison<'_> {
         reader: &ObjectRules,
         writer: &ObjectRules,
         name: &str,
-    ) -> Verdict {
+    ) -> Compatibility {
         let is_named = reader.properties.contains_key(name);
         for pattern in reader.patterns.keys() {
             require!(
@@ -353,7 +362,7 @@ impl Comparison<'_> {
         &mut self,
         reader: &ObjectRules,
         writer: &ObjectRules,
-    ) -> Verdict {
+    ) -> Compatibility {
         for (pattern, reader_node) in &reader.patterns {
             for written in nodes_for_pattern(writer, pattern) {
                 self.covers(*reader_node, written).map_err(|fault| fault.at(pattern))?;
@@ -367,7 +376,7 @@ impl Comparison<'_> {
         &mut self,
         reader: &ObjectRules,
         writer: &ObjectRules,
-    ) -> Verdict {
+    ) -> Compatibility {
         let Some(additional) = reader.additional else { return Ok(()) };
         let of_removed_patterns = writer
             .patterns

@@ -12,10 +12,10 @@ use crate::{
     fault::{Fault, require},
 };
 
-type Verdict = Result<(), Fault>;
+type Compatibility = Result<(), Fault>;
 
 /// Checks that `reader` allows each of `types`, and does not list its values.
-pub(super) fn compare_types(reader: &Node, types: Types) -> Verdict {
+pub(super) fn compare_types(reader: &Node, types: Types) -> Compatibility {
     // In this order a fault names `number` and not `integer`, which the writer does not mention.
     for written in types.members().rev() {
         require!(
@@ -44,7 +44,7 @@ pub(super) fn compare_limits(
     writer: &Node,
     types: Types,
     budget: &Budget,
-) -> Verdict {
+) -> Compatibility {
     if types.has(Type::String)
         && let Some(rules) = &reader.strings
     {
@@ -82,7 +82,7 @@ pub(super) fn compare_limits(
 }
 
 /// `what` is the end of the names of the two keywords.
-fn compare_sizes(reader: Size, writer: Option<Size>, what: &str) -> Verdict {
+fn compare_sizes(reader: Size, writer: Option<Size>, what: &str) -> Compatibility {
     let writer = writer.unwrap_or_default();
     if reader.min > writer.min {
         return Err(stricter(&format!("min{what}")));
@@ -93,7 +93,7 @@ fn compare_sizes(reader: Size, writer: Option<Size>, what: &str) -> Verdict {
     Ok(())
 }
 
-fn compare_numbers(reader: &NumberRules, writer: &NumberRules, budget: &Budget) -> Verdict {
+fn compare_numbers(reader: &NumberRules, writer: &NumberRules, budget: &Budget) -> Compatibility {
     // Each bound of the reader needs one of the writer that is at least as strict.
     for bound in &reader.bounds {
         if !writer.bounds.iter().any(|written| bound.covers(written, budget) == Ok(true)) {
@@ -115,7 +115,7 @@ pub(super) fn compare_unanalysed(
     writer: &Node,
     types: Types,
     sameness: &mut Sameness<'_>,
-) -> Verdict {
+) -> Compatibility {
     let mut keep = |keyword, links: fn(&Node) -> Option<Vec<Link>>| {
         let Some(readers) = links(reader) else { return Ok(()) };
         let writers = links(writer).unwrap_or_default();
@@ -151,7 +151,7 @@ fn compare_dependencies(
     reader: &ObjectRules,
     writer: Option<&ObjectRules>,
     sameness: &mut Sameness<'_>,
-) -> Verdict {
+) -> Compatibility {
     for (name, dependency) in &reader.dependencies {
         let is_kept = match writer.and_then(|rules| rules.dependencies.get(name)) {
             Some(written) if written == dependency => {

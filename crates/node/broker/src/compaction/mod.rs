@@ -22,7 +22,7 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
-use walrus_compaction::{Plan, Policy};
+use walrus_compaction::{CompactionPlan, Policy};
 use walrus_config::topic::TopicConfig;
 use walrus_metadata::{Chain, Command, Compact, CompactStep, Feature, Metadata};
 use walrus_types::{Offset, TopicPartition};
@@ -160,7 +160,7 @@ fn candidates(broker: &Broker) -> Vec<(TopicView, TopicPartition)> {
             let is_running = is_run_elsewhere(broker, &metadata, chain);
             if open.leader.node == broker.identity.node
                 && !is_running
-                && (is_late || Plan::due(chain, policy, Offset(i64::MAX), now).is_some())
+                && (is_late || CompactionPlan::due(chain, policy, Offset(i64::MAX), now).is_some())
             {
                 due.push((view.clone(), id));
             }
@@ -196,8 +196,8 @@ async fn compact(
     let of_link = broker.unsent_from(&topic, id).min(partition.compactable_end());
     let limit = limit(broker, &topic, chain).min(of_link);
     let policy = policy(&topic.config, &metadata);
-    let Some(plan) = Plan::due(chain, policy, last_stable.min(limit), now) else {
-        let is_held = Plan::due(chain, policy, limit, now).is_some();
+    let Some(plan) = CompactionPlan::due(chain, policy, last_stable.min(limit), now) else {
+        let is_held = CompactionPlan::due(chain, policy, limit, now).is_some();
         return if is_held { Err(run::RunError::OpenTransaction(last_stable)) } else { Ok(None) };
     };
     run::Run::begin(broker, &topic, Served::Leader(partition), chain, plan, slot)

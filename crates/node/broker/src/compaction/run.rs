@@ -5,7 +5,8 @@ use std::{io, ops::Range, sync::Arc};
 use bytes::Bytes;
 use tokio::time::Instant;
 use walrus_compaction::{
-    CompactionError, Joining, Marked, Marking, Plan, RECORDS_PER_RUN_MAX, Rewriting, groups,
+    CompactionError, CompactionPlan, Joining, Marked, Marking, RECORDS_PER_RUN_MAX, Rewriting,
+    groups,
 };
 use walrus_metadata::{
     Chain, Command, Compact, CompactRefusal, CompactStep, ReplicaId, Reply, Sealed, SegmentKey,
@@ -81,7 +82,7 @@ pub(super) struct Run<'a> {
     topic: &'a TopicView,
     partition: Served,
     chain: &'a Chain,
-    plan: Plan,
+    plan: CompactionPlan,
     /// The number of the run, and the revision of its segments.
     number: u32,
     slot: Slot,
@@ -96,7 +97,7 @@ impl<'a> Run<'a> {
         topic: &'a TopicView,
         partition: Served,
         chain: &'a Chain,
-        plan: Plan,
+        plan: CompactionPlan,
         slot: Slot,
     ) -> Result<Self, RunError> {
         let pace = Pace::new(rate(broker));

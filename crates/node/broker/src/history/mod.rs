@@ -30,7 +30,7 @@ use tokio::{
 };
 use tracing::warn;
 use uuid::Uuid;
-use walrus_controller::history::{Mark, Past, Verdict};
+use walrus_controller::history::{Mark, MarkComparison, Past};
 use walrus_host::{random, spawn_blocking};
 use walrus_raft::{Gate, Quorum, RaftPeer, Standing};
 use walrus_types::{BrokerEpoch, ClusterId, NodeId, ReplicaId, StorageId};
@@ -282,7 +282,7 @@ impl History {
     fn judge(&self, witness: NodeId, remembered: Mark, standing: &Standing) -> bool {
         let mut state = self.state.lock();
         let verdict = state.marks.past.judge(remembered);
-        if verdict == Verdict::Passed {
+        if verdict == MarkComparison::Passed {
             return true;
         }
         // The node knows of this set-back, and starts over behind that mark.
@@ -295,7 +295,7 @@ impl History {
             "{witness} remembers writes of broker epoch {} that its disk lacks",
             remembered.broker_epoch
         );
-        let metadata = verdict == Verdict::SetBack;
+        let metadata = verdict == MarkComparison::SetBack;
         self.suspect(Doubt { metadata, abandoned: Some(remembered), ..Doubt::of_records(why) });
         !metadata
     }
@@ -329,7 +329,7 @@ impl State {
         for (member, note) in self.recent() {
             let remembered = self.remembered.get(&member.storage);
             let is_set_back =
-                remembered.is_some_and(|mark| note.past.judge(*mark) == Verdict::SetBack);
+                remembered.is_some_and(|mark| note.past.judge(*mark) == MarkComparison::SetBack);
             // A node that knows of its set-back says by itself when its metadata has caught up.
             let is_unaware = is_set_back && note.doubt.abandoned.is_none();
             if !note.doubt.metadata && !is_unaware {

@@ -13,7 +13,7 @@ use walrus_backup::{
     footer::Damage,
     names::ObjectName,
     object::{self, Summary},
-    restore::{Adoption, Plan},
+    restore::{Adoption, PartitionRestore},
     tail::Piece,
 };
 use walrus_broker::{
@@ -197,7 +197,7 @@ impl<'a> Adopter<'a> {
     /// Uploads the pieces of a plan as a segment of `topic`.
     async fn tail(
         &self,
-        plan: &Plan,
+        plan: &PartitionRestore,
         Piece { segment: id, leader, .. }: Piece,
         (topic, topic_name): (TopicId, String),
         folder: u8,
@@ -246,7 +246,7 @@ impl<'a> Adopter<'a> {
     /// Calls `add` with the batches of a plan's tail, in order.
     pub(super) async fn read_all(
         &self,
-        plan: &Plan,
+        plan: &PartitionRestore,
         mut add: impl FnMut(&[u8]) -> Result<(), BucketFailure> + Send,
     ) -> Result<(), BucketFailure> {
         let mut from = None;

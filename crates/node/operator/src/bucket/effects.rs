@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use futures::FutureExt as _;
 use walrus_admin_api::cut::PlannedCut;
-use walrus_backup::restore::Plan;
+use walrus_backup::restore::PartitionRestore;
 use walrus_broker::{
     GROUPS_TOPIC,
     bucket::{self, BucketFailure},
@@ -75,7 +75,7 @@ pub(super) async fn cuts(survey: &Survey, tails: &Adopter<'_>, copy: &Copy) -> V
 async fn open_at_end(
     survey: &Survey,
     tails: &Adopter<'_>,
-    plan: &Plan,
+    plan: &PartitionRestore,
 ) -> Result<Vec<DividedTransaction>, BucketFailure> {
     let tail_base = plan.tail.first().map_or(plan.end, |(_, first)| first.segment.base);
     let mut table = match plan.last {
@@ -125,7 +125,7 @@ async fn readers_in_bucket(
 async fn positions(
     survey: &Survey,
     tails: &Adopter<'_>,
-    plan: &Plan,
+    plan: &PartitionRestore,
 ) -> Result<Vec<GroupPosition>, BucketFailure> {
     let store = &survey.reader.bucket;
     let mut groups = Replayed::new(&survey.snapshot, plan.id);

@@ -14,7 +14,7 @@ use walrus_admin_api::{
 use walrus_backup::{
     names::{Area, ObjectName},
     object::Footer,
-    restore::{Holdings, Plan},
+    restore::{Holdings, PartitionRestore},
     tail::Piece,
 };
 use walrus_broker::{
@@ -128,7 +128,7 @@ pub(super) enum Unusable {
 }
 
 struct Surveyed {
-    plan: Plan,
+    plan: PartitionRestore,
     /// When its last object was written.
     written: Option<TimestampMs>,
     /// Whether an earlier snapshot may lead to a better plan.
@@ -136,7 +136,7 @@ struct Surveyed {
 }
 
 /// A topic with the plans of its partitions.
-pub(super) type Planned<'a> = (&'a Topic, Vec<&'a Plan>);
+pub(super) type Planned<'a> = (&'a Topic, Vec<&'a PartitionRestore>);
 
 impl Survey {
     /// Leaves out purged topics.
@@ -336,7 +336,7 @@ impl Survey {
     /// The segments of a plan that cannot be used. `intact` has those that were read whole.
     async fn damaged_in(
         &self,
-        plan: &Plan,
+        plan: &PartitionRestore,
         holdings: &Holdings,
         intact: &mut BTreeSet<ObjectName>,
     ) -> Result<Vec<ObjectName>, BucketFailure> {
@@ -401,7 +401,7 @@ impl Survey {
     }
 
     pub(super) fn shown(&self) -> RestorePlan {
-        let of_partition = |plan: &Plan| {
+        let of_partition = |plan: &PartitionRestore| {
             let was = self.chain(plan.id).log_start();
             let of_tail = plan.tail.last().map(|(number, _)| self.tails[*number].at);
             RestoredPartition {
@@ -414,7 +414,7 @@ impl Survey {
         };
         let of_topic = |(topic, plans): Planned<'_>| RestoredTopic {
             name: topic.name.to_string(),
-            bytes: plans.iter().copied().map(Plan::bytes).sum(),
+            bytes: plans.iter().copied().map(PartitionRestore::bytes).sum(),
             partitions: plans.into_iter().map(of_partition).collect(),
         };
         RestorePlan {

@@ -9,11 +9,11 @@ use crate::{error::Error, local::Setup};
 /// What `walrusd recover -o json` keeps of each partition.
 #[derive(Deserialize)]
 pub(super) struct Plan {
-    pub(super) topics: BTreeMap<String, Vec<Kept>>,
+    pub(super) topics: BTreeMap<String, Vec<RecoveredRange>>,
 }
 
 #[derive(Deserialize)]
-pub(super) struct Kept {
+pub(super) struct RecoveredRange {
     pub(super) start: i64,
     pub(super) end: i64,
 }

@@ -42,12 +42,12 @@ pub(super) enum Sealed {
 /// What `walrusd recover -o json` prints.
 #[derive(Deserialize)]
 struct Recovery {
-    topics: BTreeMap<String, Vec<Kept>>,
+    topics: BTreeMap<String, Vec<RecoveredRange>>,
     cuts: Vec<PlannedCut>,
 }
 
 #[derive(Deserialize)]
-struct Kept {
+struct RecoveredRange {
     start: i64,
     end: i64,
 }
@@ -308,7 +308,7 @@ pub(super) async fn majority(
     act.took_effect_on(&survivor);
     let kept = plan.topics.get(&site.topic.name);
     let kept = kept.ok_or_else(|| failed(format!("its plan lacks {}", site.topic.name)))?;
-    for (partition, Kept { start, end }) in (0..).zip(kept) {
+    for (partition, RecoveredRange { start, end }) in (0..).zip(kept) {
         witness.keeps(partition, &(*start..*end));
     }
     witness.excuse(&plan.cuts);

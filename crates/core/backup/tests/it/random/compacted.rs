@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use walrus_backup::{
     follow,
     names::ObjectName,
-    restore::{Holdings, Plan},
+    restore::{Holdings, PartitionRestore},
 };
 use walrus_metadata::{
     Archived, BucketChange, Chain, Cleaned, Command, Compact, CompactStep, Metadata, Replace,
@@ -120,7 +120,7 @@ impl World {
         self.run = Some(run);
     }
 
-    fn plan(&self, known: &Chain, damaged: Option<ObjectName>) -> Plan {
+    fn plan(&self, known: &Chain, damaged: Option<ObjectName>) -> PartitionRestore {
         let snapshot = self.snapshots.last().unwrap();
         let chain = chain_of(snapshot);
         let mut holdings = Holdings::default();
@@ -149,7 +149,7 @@ impl World {
         keys.iter().filter_map(|key| self.origins.get(key)).any(|origin| origin.read_to > end)
     }
 
-    fn check_plan(&self, plan: &Plan) {
+    fn check_plan(&self, plan: &PartitionRestore) {
         let keys: Vec<_> = plan.sealed.iter().map(|segment| segment.key).collect();
         self.check_revisions(&keys);
         assert!(plan.may_lack_keys || !self.lacks_keys(&keys, plan.end), "{plan:?}");

@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 
 use walrus_types::{NodeId, TopicId};
 
-use super::{Cause, LedSegment, Plan, Step, exchange};
+use super::{Balancer, Cause, LedSegment, Step, exchange};
 use crate::placement::{FOLLOWED_WHOLE_MAX, Node, must_follow};
 
 /// Which exchanges may have sealed segments copied.
@@ -38,7 +38,7 @@ impl LedSegment<'_> {
     }
 }
 
-impl Plan<'_> {
+impl Balancer<'_> {
     /// Whether the numbers of the nodes are those that will stay.
     pub(super) fn is_at_rest(&self) -> bool {
         self.moves.is_empty()

@@ -3,10 +3,10 @@
 
 use walrus_types::NodeId;
 
-use super::{Plan, Step};
+use super::{Balancer, Step};
 use crate::placement::Lead;
 
-impl Plan<'_> {
+impl Balancer<'_> {
     pub(super) fn return_to_preferred(&mut self) {
         for at in 0..self.segments.len() {
             if self.moves.len() >= self.limit {

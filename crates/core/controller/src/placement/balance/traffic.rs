@@ -5,7 +5,7 @@
 
 use walrus_types::NodeId;
 
-use super::Plan;
+use super::Balancer;
 use crate::placement::{LeaderPolicy, load::BUSY_MIN};
 
 /// Shares of the mean traffic: above the first a node gives up leaders, and moves that even out
@@ -13,7 +13,7 @@ use crate::placement::{LeaderPolicy, load::BUSY_MIN};
 const GIVES_PERCENT: u64 = 130;
 const TAKES_PERCENT: u64 = 110;
 
-impl Plan<'_> {
+impl Balancer<'_> {
     /// Moves the busiest leadership that is worth it.
     pub(super) fn level_traffic(&mut self) -> bool {
         let loads = self.loads();

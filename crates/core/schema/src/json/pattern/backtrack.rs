@@ -17,17 +17,17 @@ pub(super) fn matches(program: &Program, mut text: Text<'_>) -> Result<bool, Fau
     text.pay(program.registers)?;
     let registers = vec![None; program.registers];
     let mut search = Search { program, text, registers, trail: Vec::new() };
-    search.run(Place { address: 0, position: 0 }, Direction::Forward)
+    search.run(PathState { address: 0, position: 0 }, Direction::Forward)
 }
 
 /// How far a path has come in the program and in the text.
 #[derive(Clone, Copy)]
-struct Place {
+struct PathState {
     address: usize,
     position: usize,
 }
 
-impl Place {
+impl PathState {
     fn at(self, address: usize) -> Self {
         Self { address, ..self }
     }
@@ -35,7 +35,7 @@ impl Place {
 
 /// What is done when a path fails.
 enum Undo {
-    Retry(Place),
+    Retry(PathState),
     Restore { register: usize, value: Option<usize> },
 }
 
@@ -48,7 +48,7 @@ struct Search<'a> {
 
 impl Search<'_> {
     /// Whether a path leads from `place` to `Accept`. If none does, the registers are unchanged.
-    fn run(&mut self, mut place: Place, direction: Direction) -> Result<bool, Fault> {
+    fn run(&mut self, mut place: PathState, direction: Direction) -> Result<bool, Fault> {
         let trail_start = self.trail.len();
         loop {
             self.text.pay(1)?;
@@ -56,7 +56,7 @@ impl Search<'_> {
             let reached = match self.program.instructions[place.address] {
                 Instruction::Take(set) => match self.text.read(place.position, direction) {
                     Some(read) if self.text.is_in(read.character, &self.program.sets[set])? => {
-                        Some(Place { position: read.position, ..next })
+                        Some(PathState { position: read.position, ..next })
                     }
                     _ => None,
                 },
@@ -82,7 +82,7 @@ impl Search<'_> {
     }
 
     /// A look-around keeps what it has captured, but its other paths are never tried.
-    fn look(&mut self, look: Look, body: Place) -> Result<bool, Fault> {
+    fn look(&mut self, look: Look, body: PathState) -> Result<bool, Fault> {
         let trail_start = self.trail.len();
         let is_found = self.run(body, look.direction)?;
         let added = self.trail.split_off(trail_start);
@@ -95,9 +95,9 @@ impl Search<'_> {
     fn operate(
         &mut self,
         operation: Operation,
-        next: Place,
+        next: PathState,
         direction: Direction,
-    ) -> Result<Option<Place>, Fault> {
+    ) -> Result<Option<PathState>, Fault> {
         let loops = &self.program.loops;
         match operation {
             Operation::Mark(register) => self.write(register, Some(next.position))?,
@@ -108,7 +108,7 @@ impl Search<'_> {
                     _ => "",
                 };
                 let end = self.text.read_again(captured, next.position, direction, case)?;
-                return Ok(end.map(|position| Place { position, ..next }));
+                return Ok(end.map(|position| PathState { position, ..next }));
             }
             Operation::EnterLoop(index) => self.write(loops[index].rounds, None)?,
             Operation::ChooseRound(index) => {
@@ -136,7 +136,7 @@ impl Search<'_> {
         Ok(Some(next))
     }
 
-    fn choose_round(&mut self, repeated: &Loop, round: Place) -> Result<Place, Fault> {
+    fn choose_round(&mut self, repeated: &Loop, round: PathState) -> Result<PathState, Fault> {
         let rounds = self.registers[repeated.rounds].unwrap_or(0);
         let exit = round.at(repeated.exit);
         if rounds < repeated.count.min {
@@ -167,7 +167,7 @@ impl Search<'_> {
     }
 
     /// Returns to the latest path that is still to be tried, but not beyond `trail_start`.
-    fn back_up(&mut self, trail_start: usize) -> Option<Place> {
+    fn back_up(&mut self, trail_start: usize) -> Option<PathState> {
         while self.trail.len() > trail_start {
             match self.trail.pop()? {
                 Undo::Retry(place) => return Some(place),
