@@ -1,7 +1,7 @@
 //! The playbooks screen: running and past runs; verdict, faults and load of the selected run.
 
 use walrus_admin_api::{
-    playbook::{PlaybookRun, RunFault, RunState, Verdict},
+    playbook::{PlaybookRun, PlaybookVerdict, RunFault, RunState},
     snapshot::Snapshot,
 };
 use walrus_types::TimestampMs;
@@ -87,10 +87,10 @@ const fn state_tone(state: RunState) -> Tone {
 
 const fn verdict_tone(run: &PlaybookRun) -> Tone {
     match run.verdict {
-        Verdict::Pass => Tone::Level(Level::Info),
-        Verdict::Fail => Tone::Level(Level::Error),
-        Verdict::NotProven => Tone::Level(Level::Warn),
-        Verdict::Open | Verdict::Other => Tone::Dim,
+        PlaybookVerdict::Pass => Tone::Level(Level::Info),
+        PlaybookVerdict::Fail => Tone::Level(Level::Error),
+        PlaybookVerdict::NotProven => Tone::Level(Level::Warn),
+        PlaybookVerdict::Open | PlaybookVerdict::Other => Tone::Dim,
     }
 }
 

@@ -55,7 +55,7 @@ pub struct PlaybookRun {
     /// All faults so far.
     pub faults_total: u32,
     /// The verdict. While the run is in progress, the verdict if it ended now.
-    pub verdict: Verdict,
+    pub verdict: PlaybookVerdict,
     /// Why the verdict is not `pass`, one sentence each.
     pub findings: Vec<String>,
     /// The folder of the report, on the runner's machine.
@@ -112,9 +112,8 @@ impl RunState {
 
 /// The result of a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
-#[schema(as = PlaybookVerdict)]
 #[serde(rename_all = "snake_case")]
-pub enum Verdict {
+pub enum PlaybookVerdict {
     /// Nothing is known yet.
     #[default]
     Open,
@@ -129,7 +128,7 @@ pub enum Verdict {
     Other,
 }
 
-impl Verdict {
+impl PlaybookVerdict {
     /// For people.
     #[must_use]
     pub const fn words(self) -> &'static str {
@@ -276,6 +275,9 @@ mod tests {
     fn a_report_may_leave_out_what_it_does_not_know_and_say_more_than_is_known() {
         let sent = r#"{"run":7,"name":"smoke","state":"dreaming","mood":"good"}"#;
         let read: PlaybookRun = serde_json::from_str(sent).unwrap();
-        assert_eq!((read.run, read.state, read.verdict), (7, RunState::Other, Verdict::Open));
+        assert_eq!(
+            (read.run, read.state, read.verdict),
+            (7, RunState::Other, PlaybookVerdict::Open)
+        );
     }
 }

@@ -12,7 +12,7 @@ use super::{
     cluster_name::{self, ClusterName},
     kafka_kind::KafkaKind,
     setting::{
-        Conflict, MaybePlace, Place, Section, Setting, Slot, Switch, ValueList, maybe, millis,
+        Conflict, MaybePlace, PathSlot, Section, Setting, Slot, Switch, ValueList, maybe, millis,
         parsed,
     },
 };
@@ -147,7 +147,7 @@ impl Section for NodeConfig {
                  does not exist",
                 "The default is relative to the working directory, for trying things out. In \
                  production name an absolute path on a local disk of its own.",
-                Place(data_dir),
+                PathSlot(data_dir),
             )
             .flag("--data-dir")
             .env("WALRUS_DATA_DIR")

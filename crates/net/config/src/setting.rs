@@ -313,9 +313,9 @@ impl<T: FromStr + fmt::Display> Slot for ValueList<'_, T> {
 }
 
 /// A path. Whether it can be used shows when it is opened.
-pub(super) struct Place<'a>(pub(super) &'a mut PathBuf);
+pub(super) struct PathSlot<'a>(pub(super) &'a mut PathBuf);
 
-impl Slot for Place<'_> {
+impl Slot for PathSlot<'_> {
     fn put(&mut self, given: &str) -> Result<(), String> {
         if given.is_empty() || given.contains('\0') {
             return Err(self.allowed());

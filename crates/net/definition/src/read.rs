@@ -171,7 +171,8 @@ impl Parser<'_> {
         let Self { mut tree, mut declaration, quotas } = self;
         // An export that has failed leaves an empty file, which must not pass as equal.
         if declaration.sections.is_empty() && !tree.has_mistakes() {
-            let start = Node { place: yaml::Place { file: 0, node: 0 }, value: Value::Nothing };
+            let start =
+                Node { place: yaml::NodePosition { file: 0, node: 0 }, value: Value::Nothing };
             let names = Section::ALL.map(Section::name).join(", ");
             tree.reject(&start, format!("one of the sections {names}"));
         }

@@ -18,12 +18,12 @@ const WINDOW_MS: u64 = 300_000;
 #[derive(Debug)]
 pub struct Progress {
     watched_max: usize,
-    places: HashMap<(String, String, PartitionIndex), Place>,
+    places: HashMap<(String, String, PartitionIndex), PartitionProgress>,
     groups: HashMap<String, Group>,
 }
 
 #[derive(Debug, Default)]
-struct Place {
+struct PartitionProgress {
     seen_at: UptimeMs,
     committed: Option<Offset>,
     /// Since when records wait behind that commit, and how long they did behind the one before.
@@ -81,7 +81,7 @@ impl Progress {
     }
 }
 
-impl Place {
+impl PartitionProgress {
     fn observe(&mut self, lag: &mut PartitionLag, now: UptimeMs) {
         let Some(records) = lag.lag_records else { return };
         self.seen_at = now;
@@ -176,7 +176,7 @@ mod tests {
             ("and then stops", &[(0, 1, 5), (30, 9, 5), (90, 9, 9)], Some(60_000)),
             ("it goes on", &[(0, 1, 5), (20, 1, 5), (21, 2, 4)], None),
         ] {
-            let mut place = Place::default();
+            let mut place = PartitionProgress::default();
             let mut found = None;
             for (seconds, committed, records) in steps {
                 let lag = serde_json::json!({"topic": "t", "partition": 0, "state": "behind",

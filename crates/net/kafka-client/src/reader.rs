@@ -68,7 +68,10 @@ impl Reader {
     ) -> Self {
         let end = |index| until.map_or(i64::MAX, |until| until.get(index).copied().unwrap_or(0));
         let places = from.iter().map(|(index, next)| {
-            (*index, Place { next: *next, until: end(index), ..Place::default() })
+            (
+                *index,
+                ConsumerPosition { next: *next, until: end(index), ..ConsumerPosition::default() },
+            )
         });
         let (pages, taken) = mpsc::channel(PAGES_AHEAD);
         let fetcher = Fetcher {
@@ -94,7 +97,7 @@ impl Reader {
 
 /// The position in a partition.
 #[derive(Debug, Default)]
-struct Place {
+struct ConsumerPosition {
     next: i64,
     until: i64,
     /// Offsets that were deleted before they were read. The next page reports them.
@@ -117,7 +120,7 @@ struct Fetcher {
     client: Client,
     topic: String,
     isolation: Option<Isolation>,
-    places: BTreeMap<i32, Place>,
+    places: BTreeMap<i32, ConsumerPosition>,
     leaders: BTreeMap<i32, i32>,
     retry: Retry,
     pages: mpsc::Sender<Result<Page, Error>>,

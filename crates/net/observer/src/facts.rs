@@ -80,15 +80,15 @@ impl Unseen {
 
 /// Facts that are kept from round to round, until it is time to ask again.
 #[derive(Debug)]
-pub(crate) struct Kept<K, V>(BTreeMap<K, (UptimeMs, Seen<V>)>);
+pub(crate) struct FactCache<K, V>(BTreeMap<K, (UptimeMs, Seen<V>)>);
 
-impl<K, V> Default for Kept<K, V> {
+impl<K, V> Default for FactCache<K, V> {
     fn default() -> Self {
         Self(BTreeMap::new())
     }
 }
 
-impl<K: Ord, V> Kept<K, V> {
+impl<K: Ord, V> FactCache<K, V> {
     pub(crate) fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&Seen<V>>
     where
         K: Borrow<Q>,
@@ -177,24 +177,24 @@ pub(crate) struct Facts {
     pub(crate) round: UptimeMs,
     /// The brokers that have not responded in this round, and why.
     pub(crate) silent: BTreeMap<i32, String>,
-    pub(crate) configs: Kept<String, Vec<Config>>,
-    pub(crate) directories: Kept<i32, Vec<LogDirectory>>,
+    pub(crate) configs: FactCache<String, Vec<Config>>,
+    pub(crate) directories: FactCache<i32, Vec<LogDirectory>>,
     /// Topics that have a directory, and are not in the metadata that this user gets.
     pub(crate) hidden_topics: BTreeSet<String>,
-    pub(crate) quorum: Kept<(), Quorum>,
+    pub(crate) quorum: FactCache<(), Quorum>,
     /// Whether each broker has listed its groups.
-    pub(crate) lists: Kept<i32, ()>,
+    pub(crate) lists: FactCache<i32, ()>,
     pub(crate) groups: BTreeMap<String, Group>,
-    pub(crate) members: Kept<String, Membership>,
-    pub(crate) commits: Kept<String, Vec<Commit>>,
+    pub(crate) members: FactCache<String, Membership>,
+    pub(crate) commits: FactCache<String, Vec<Commit>>,
     pub(crate) logs: BTreeMap<PartitionName, Seen<Log>>,
     /// What groups read next, by the offset at which they stand.
     pub(crate) records: BTreeMap<(PartitionName, Offset), FirstRecord>,
     /// Whether the last Fetch of each topic has worked.
-    pub(crate) reads: Kept<String, ()>,
+    pub(crate) reads: FactCache<String, ()>,
     pub(crate) transactions: BTreeMap<PartitionName, Transaction>,
     /// Whether the last DescribeProducers of each topic has worked.
-    pub(crate) producers: Kept<String, ()>,
+    pub(crate) producers: FactCache<String, ()>,
 }
 
 impl Facts {
@@ -266,7 +266,7 @@ mod tests {
     #[test]
     fn a_denial_is_asked_again_only_after_minutes_and_a_failure_at_once() {
         let denied = Unseen { why: "no".into(), cause: Cause::Denied };
-        let mut kept = Kept::default();
+        let mut kept = FactCache::default();
         kept.put("seen", Ok(()), UptimeMs(0));
         kept.put("denied", Err(denied), UptimeMs(0));
         kept.put("failed", Err(Unseen::failed("lost")), UptimeMs(0));

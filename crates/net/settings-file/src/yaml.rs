@@ -17,14 +17,14 @@ pub const NODES_MAX: u32 = 100_000;
 
 /// The position of a node: the number of its file, and of its visit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct NodePosition {
     pub file: usize,
     pub node: u32,
 }
 
 #[derive(Debug, Clone)]
 pub struct Node {
-    pub place: Place,
+    pub place: NodePosition,
     pub value: Value,
 }
 
@@ -112,7 +112,7 @@ impl<'de> DeserializeSeed<'de> for Reader<'_> {
         if let Value::Text(_) = value {
             self.pass.scalars.borrow_mut().insert(node);
         }
-        Ok(Node { place: Place { file: self.file, node }, value })
+        Ok(Node { place: NodePosition { file: self.file, node }, value })
     }
 }
 

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use futures::future::join_all;
 use tokio::{sync::watch, task::JoinHandle, time::sleep};
 use walrus_admin_api::playbook::{
-    PlaybookRun, RunFault, RunRates, RunState, RunTotals, StopWanted, Verdict,
+    PlaybookRun, PlaybookVerdict, RunFault, RunRates, RunState, RunTotals, StopWanted,
 };
 use walrus_admin_client::{Client, actor};
 use walrus_playbook::{
@@ -88,9 +88,9 @@ impl Reporter {
         run.ended_at_ms = Some(self.at(self.log.now()));
         if let Some(judged) = verdict {
             run.verdict = match judged.outcome {
-                Outcome::Pass => Verdict::Pass,
-                Outcome::Fail => Verdict::Fail,
-                Outcome::NotProven => Verdict::NotProven,
+                Outcome::Pass => PlaybookVerdict::Pass,
+                Outcome::Fail => PlaybookVerdict::Fail,
+                Outcome::NotProven => PlaybookVerdict::NotProven,
             };
             run.findings = judged.findings.iter().map(|finding| finding.what.clone()).collect();
         }
@@ -125,7 +125,7 @@ impl Reporter {
             },
             faults: seen.faults.iter().map(fault).collect(),
             faults_total: seen.begun,
-            verdict: if seen.crashes > 0 { Verdict::Fail } else { Verdict::Open },
+            verdict: if seen.crashes > 0 { PlaybookVerdict::Fail } else { PlaybookVerdict::Open },
             findings: seen.crashed.clone(),
             phase: seen.phase,
             stop: self.stop.clone(),

@@ -4,7 +4,8 @@
 use walrus_admin_api::{
     ApiError, Code,
     playbook::{
-        PlaybookList, PlaybookRun, RunFault, RunRates, RunState, RunTotals, StopWanted, Verdict,
+        PlaybookList, PlaybookRun, PlaybookVerdict, RunFault, RunRates, RunState, RunTotals,
+        StopWanted,
     },
 };
 use walrus_types::{NodeId, TimestampMs};
@@ -19,13 +20,17 @@ const PHASES: [(&str, u64); 4] =
 /// Time between the starts of two faults. A fault lasts half as long.
 const FAULT_EVERY_S: u64 = 24;
 /// Playbooks in turn, with verdict and finding.
-const RUNS: [(&str, Verdict, &str); 4] = [
-    ("smoke", Verdict::Pass, ""),
-    ("failover", Verdict::Pass, ""),
-    ("disk-full", Verdict::NotProven, "full disk of n3 never took effect: 41 GiB stayed free"),
+const RUNS: [(&str, PlaybookVerdict, &str); 4] = [
+    ("smoke", PlaybookVerdict::Pass, ""),
+    ("failover", PlaybookVerdict::Pass, ""),
+    (
+        "disk-full",
+        PlaybookVerdict::NotProven,
+        "full disk of n3 never took effect: 41 GiB stayed free",
+    ),
     (
         "partitions",
-        Verdict::Fail,
+        PlaybookVerdict::Fail,
         "orders/3: 2 acknowledged records are lost, offsets 81 204 and 81 205",
     ),
 ];
@@ -72,8 +77,11 @@ impl Simulated {
             None => RunState::Running,
         };
         let (name, verdict, finding) = RUNS[usize::try_from(number).unwrap_or(0) % RUNS.len()];
-        let (verdict, finding) =
-            if state == RunState::Finished { (verdict, finding) } else { (Verdict::Pass, "") };
+        let (verdict, finding) = if state == RunState::Finished {
+            (verdict, finding)
+        } else {
+            (PlaybookVerdict::Pass, "")
+        };
         let seconds = (now - began) / 1_000;
         let (phase, phase_number) = phase(seconds);
         let faults = self.run_faults(began, now);

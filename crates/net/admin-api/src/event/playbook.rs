@@ -4,7 +4,7 @@
 use walrus_types::{NodeId, TimestampMs};
 
 use super::{Event, EventKind, Seen, Severity};
-use crate::playbook::{PlaybookRun, RunFault, RunState, Verdict};
+use crate::playbook::{PlaybookRun, PlaybookVerdict, RunFault, RunState};
 
 /// Events for the changes since the report `before`.
 #[must_use]
@@ -39,9 +39,11 @@ pub fn reported(seen: Seen, before: Option<&PlaybookRun>, now: &PlaybookRun) -> 
     let was_open = before.is_none_or(|before| before.state.is_open());
     if was_open && !now.state.is_open() {
         let severity = match (now.verdict, now.state) {
-            (Verdict::Fail, _) | (_, RunState::Broken) => Severity::Error,
-            (Verdict::Pass, _) => Severity::Info,
-            (Verdict::Open | Verdict::NotProven | Verdict::Other, _) => Severity::Warn,
+            (PlaybookVerdict::Fail, _) | (_, RunState::Broken) => Severity::Error,
+            (PlaybookVerdict::Pass, _) => Severity::Info,
+            (PlaybookVerdict::Open | PlaybookVerdict::NotProven | PlaybookVerdict::Other, _) => {
+                Severity::Warn
+            }
         };
         let state = now.state.name();
         let verdict = now.verdict.words();

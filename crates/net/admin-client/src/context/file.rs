@@ -18,7 +18,7 @@ type Value<'i> = Spanned<DeValue<'i>>;
 /// # Errors
 /// The text is not TOML, has an unknown key or an invalid value.
 pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
-    let at = Place { path, text };
+    let at = SourceFile { path, text };
     let table = at.table(text)?;
     let mut config = Config::default();
     for (key, value) in table.get_ref() {
@@ -52,7 +52,7 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
 /// # Errors
 /// The text is not TOML.
 pub fn with_current(path: &Path, text: &str, name: &str) -> Result<String, ConfigError> {
-    let table = Place { path, text }.table(text)?;
+    let table = SourceFile { path, text }.table(text)?;
     // JSON strings are valid TOML strings.
     let quoted = serde_json::Value::from(name).to_string();
     Ok(match table.get_ref().get("current") {
@@ -66,12 +66,12 @@ pub fn with_current(path: &Path, text: &str, name: &str) -> Result<String, Confi
 
 /// The position for error messages.
 #[derive(Clone, Copy)]
-struct Place<'a> {
+struct SourceFile<'a> {
     path: &'a Path,
     text: &'a str,
 }
 
-impl<'a> Place<'a> {
+impl<'a> SourceFile<'a> {
     fn wrong(self, span: &Range<usize>, key: &str, why: impl Display) -> ConfigError {
         let before = self.text.get(..span.start).unwrap_or(self.text);
         ConfigError::Wrong {

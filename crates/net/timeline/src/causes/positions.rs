@@ -42,7 +42,7 @@ const ONE_SHORT_ADVICE: &str =
     "if the application names the offsets that it commits, it has to add one to that of the record";
 
 /// What to say about some moves.
-struct Verdict {
+struct MoveExplanation {
     severity: Severity,
     why: String,
     next: String,
@@ -94,9 +94,9 @@ fn skips(inquiry: &mut Inquiry<'_, '_>, alike: &[Move<'_, '_>]) {
         start.partition,
         start.run.from.plus(-1)
     );
-    let Verdict { severity, why, next } = match last.cause {
+    let MoveExplanation { severity, why, next } = match last.cause {
         StartCause::NoCommit(_) if is_first => {
-            Verdict { severity: Note, why: place, next: for_new_group(last) }
+            MoveExplanation { severity: Note, why: place, next: for_new_group(last) }
         }
         StartCause::NoCommit(_) => without_commit(inquiry.story, start),
         StartCause::OutOfRange(_) => {
@@ -112,24 +112,28 @@ fn skips(inquiry: &mut Inquiry<'_, '_>, alike: &[Move<'_, '_>]) {
                 );
             }
             let next = "keep records for longer than its consumers can be stopped or behind: raise retention.ms or retention.bytes; with auto.offset.reset=earliest it skips only what is deleted";
-            Verdict { severity: Warning, why, next: next.to_owned() }
+            MoveExplanation { severity: Warning, why, next: next.to_owned() }
         }
-        StartCause::Committed => Verdict {
+        StartCause::Committed => MoveExplanation {
             severity: Warning,
             why: "the committed offset was ahead of all that the group had been sent".to_owned(),
             next: format!(
                 "look for a reset, or for a commit of a wrong offset; to see a skipped record: {follow}"
             ),
         },
-        StartCause::SeekAtAssignment(_) | StartCause::Seek(_) | StartCause::Continues => Verdict {
-            severity: if is_first && start.expected == start.run.log_start {
-                Note
-            } else {
-                Warning
-            },
-            why: place,
-            next: format!("look for a seek in the application; to see a skipped record: {follow}"),
-        },
+        StartCause::SeekAtAssignment(_) | StartCause::Seek(_) | StartCause::Continues => {
+            MoveExplanation {
+                severity: if is_first && start.expected == start.run.log_start {
+                    Note
+                } else {
+                    Warning
+                },
+                why: place,
+                next: format!(
+                    "look for a seek in the application; to see a skipped record: {follow}"
+                ),
+            }
+        }
     };
     let what = format!("has skipped {records} of {topic} ({})", last.example());
     let finding = of_reader(last.instance, severity, FindingCode::RecordsSkipped, what)
@@ -161,7 +165,7 @@ fn has_committed(instance: &Instance<'_>, start: &Start<'_>) -> bool {
 }
 
 /// Why a group that has read before has no committed offset.
-fn without_commit(story: &Story<'_>, start: &Start<'_>) -> Verdict {
+fn without_commit(story: &Story<'_>, start: &Start<'_>) -> MoveExplanation {
     let (why, next) = match start.before {
         Some((index, _))
             if has_committed(&story.instances[index], start) && index != start.instance =>
@@ -176,7 +180,7 @@ fn without_commit(story: &Story<'_>, start: &Start<'_>) -> Verdict {
             "let the consumers commit what they have processed, and close them before they end",
         ),
     };
-    Verdict {
+    MoveExplanation {
         severity: Warning,
         why: format!("{}; {why}", why_there(start.cause)),
         next: next.to_owned(),
@@ -206,7 +210,7 @@ fn repeats(inquiry: &mut Inquiry<'_, '_>, alike: &[Move<'_, '_>]) {
         // That is also how a library continues after a pause.
         StartCause::Seek(None) | StartCause::Continues => None,
         StartCause::OutOfRange(_) | StartCause::SeekAtAssignment(_) | StartCause::Seek(Some(_)) => {
-            Some(Verdict {
+            Some(MoveExplanation {
                 severity: Warning,
                 why: place,
                 next: "look for a seek in the application, such as one in its rebalance listener"
@@ -214,7 +218,7 @@ fn repeats(inquiry: &mut Inquiry<'_, '_>, alike: &[Move<'_, '_>]) {
             })
         }
     };
-    let Some(Verdict { severity, why, next }) = verdict else { return };
+    let Some(MoveExplanation { severity, why, next }) = verdict else { return };
     let records = count(total(repeating.iter().map(|one| one.repeated())), "record");
     let what = format!(
         "has gone back over {records} of {} that it had been sent ({})",
@@ -230,7 +234,11 @@ fn repeats(inquiry: &mut Inquiry<'_, '_>, alike: &[Move<'_, '_>]) {
 
 /// Why the committed offset was behind what had been sent. `None` if a library may only have
 /// fetched ahead, which is usual.
-fn after_commit(story: &Story<'_>, alike: &[Move<'_, '_>], start: &Start<'_>) -> Option<Verdict> {
+fn after_commit(
+    story: &Story<'_>,
+    alike: &[Move<'_, '_>],
+    start: &Start<'_>,
+) -> Option<MoveExplanation> {
     let (index, run) = start.before?;
     let before = &story.instances[index];
     let name = &before.name;
@@ -241,8 +249,9 @@ fn after_commit(story: &Story<'_>, alike: &[Move<'_, '_>], start: &Start<'_>) ->
     let is_rejected = before.incidents().any(|incident| {
         matches!(&incident.kind, IncidentKind::Rejected { request, .. } if request == "OffsetCommit")
     });
-    let warning =
-        |why: String, next: &str| Some(Verdict { severity: Warning, why, next: next.to_owned() });
+    let warning = |why: String, next: &str| {
+        Some(MoveExplanation { severity: Warning, why, next: next.to_owned() })
+    };
     // A record that arrives while a consumer closes is fetched and never processed.
     let has_rested = |one: &&Start<'_>| {
         one.before.is_some_and(|(index, run)| {
@@ -290,7 +299,9 @@ fn after_commit(story: &Story<'_>, alike: &[Move<'_, '_>], start: &Start<'_>) ->
             "close consumers before their process ends; after a crash, repeated records are normal",
         );
     }
-    (start.repeated_count() > FETCHED_AHEAD_MAX && ended_at.since(run.last_at) >= PROCESSED_MS).then(|| Verdict {
+    let may_be_processed =
+        start.repeated_count() > FETCHED_AHEAD_MAX && ended_at.since(run.last_at) >= PROCESSED_MS;
+    may_be_processed.then(|| MoveExplanation {
         severity: Note,
         why: format!("{name} had not committed them when it ended; its library may only have fetched them ahead"),
         next: "if it had processed them, let it commit before it closes".to_owned(),

@@ -67,7 +67,7 @@ pub enum ReturnCause {
 
 /// One run with its surroundings.
 #[derive(Clone, Copy)]
-struct Place<'a> {
+struct RunContext<'a> {
     instance: usize,
     connection: &'a ConnectionFacts,
     topic: &'a str,
@@ -76,7 +76,7 @@ struct Place<'a> {
     index: usize,
 }
 
-impl<'a> Place<'a> {
+impl<'a> RunContext<'a> {
     fn run(self) -> &'a Run {
         &self.reading.runs[self.index]
     }
@@ -113,15 +113,21 @@ impl Start<'_> {
 }
 
 pub(super) fn of<'a>(facts: &Facts, instances: &[Instance<'a>]) -> Vec<Start<'a>> {
-    let mut by_reader = BTreeMap::<_, Vec<Place<'a>>>::new();
+    let mut by_reader = BTreeMap::<_, Vec<RunContext<'a>>>::new();
     for (instance, one) in instances.iter().enumerate() {
         let reader = one.group.map_or(Reader::Alone(instance), Reader::Group);
         for &connection in &one.connections {
             for (id, used) in &connection.topics {
                 for (&partition, reading) in &used.read {
                     let topic = used.name.as_str();
-                    let place =
-                        |index| Place { instance, connection, topic, partition, reading, index };
+                    let place = |index| RunContext {
+                        instance,
+                        connection,
+                        topic,
+                        partition,
+                        reading,
+                        index,
+                    };
                     let places = by_reader.entry((reader, id, partition)).or_default();
                     places.extend((0..reading.runs.len()).map(place));
                 }
@@ -174,10 +180,10 @@ fn start<'a>(
     facts: &Facts,
     instances: &[Instance<'a>],
     reader: Reader<'a>,
-    place: Place<'a>,
-    earlier: &[Place<'a>],
+    place: RunContext<'a>,
+    earlier: &[RunContext<'a>],
 ) -> Start<'a> {
-    let Place { instance, topic, partition, .. } = place;
+    let RunContext { instance, topic, partition, .. } = place;
     let run = place.run();
     // A consumer that gets a partition back at its old position continues its earlier run.
     let recent = &earlier[earlier.len().saturating_sub(EARLIER_MAX)..];
@@ -239,7 +245,7 @@ fn start<'a>(
     }
 }
 
-fn return_cause(instance: &Instance<'_>, place: Place<'_>) -> ReturnCause {
+fn return_cause(instance: &Instance<'_>, place: RunContext<'_>) -> ReturnCause {
     let run = place.run();
     let is_just_before = |resume: &&Resume| {
         resume.at > run.began_at && run.returned_at.0.abs_diff(resume.at.0) <= BEGINS_WITHIN_MS
@@ -253,7 +259,7 @@ fn return_cause(instance: &Instance<'_>, place: Place<'_>) -> ReturnCause {
 }
 
 /// Whether the end of the run `before` is where the reader was when the next one began.
-fn leads_to(instances: &[Instance<'_>], before: &Place<'_>, next: Place<'_>) -> bool {
+fn leads_to(instances: &[Instance<'_>], before: &RunContext<'_>, next: RunContext<'_>) -> bool {
     let is_same_connection = before.connection.id == next.connection.id;
     let are_certain = instances[before.instance].is_certain && instances[next.instance].is_certain;
     let has_ended = before.run().last_at <= next.run().began_at.plus(CLOCKS_MS);
@@ -274,7 +280,7 @@ enum Assignment {
 
 impl Assignment {
     /// `after` is the beginning of the instance's previous run, which has used the earlier resumes.
-    fn before(instance: &Instance<'_>, place: Place<'_>, after: TimestampMs) -> Self {
+    fn before(instance: &Instance<'_>, place: RunContext<'_>, after: TimestampMs) -> Self {
         let began_at = place.run().began_at;
         let mut nearest: Option<(u64, Option<Offset>)> = None;
         let mut has_joined = false;
@@ -313,6 +319,6 @@ fn resumes<'a>(instance: &Instance<'a>) -> impl Iterator<Item = &'a Resume> {
 }
 
 /// `None` if the resume lacks the partition, and `Some(None)` if it has no commit for it.
-fn committed_in(resume: &Resume, place: Place<'_>) -> Option<Option<Offset>> {
+fn committed_in(resume: &Resume, place: RunContext<'_>) -> Option<Option<Offset>> {
     resume.offsets.get(place.topic)?.get(&place.partition).copied()
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use walrus_settings_file::yaml::{Node, Place, Value};
+use walrus_settings_file::yaml::{Node, NodePosition, Value};
 use walrus_types::internal_topics::is_internal;
 
 use super::{
@@ -29,7 +29,7 @@ pub(super) fn learn_phases(reading: &mut Reading, node: Option<&Node>) {
     }
 }
 
-pub(super) fn phases(reading: &mut Reading, node: Option<&Node>, file: Place) -> Vec<Phase> {
+pub(super) fn phases(reading: &mut Reading, node: Option<&Node>, file: NodePosition) -> Vec<Phase> {
     let mut phases: Vec<Phase> = Vec::new();
     let Some(node) = node else { return phases };
     for (key, node) in reading.entries(node, Kind::Named(PHASE)) {

@@ -8,7 +8,7 @@ use std::{
 
 use walrus_settings_file::{
     syntax,
-    yaml::{self, Node, Place, Value},
+    yaml::{self, Node, NodePosition, Value},
 };
 
 use super::{
@@ -232,7 +232,7 @@ fn replace(reading: &mut Reading, node: &mut Node, values: &BTreeMap<String, Str
 /// `$${` stands for `${`.
 fn replaced(
     reading: &mut Reading,
-    place: Place,
+    place: NodePosition,
     text: &str,
     values: &BTreeMap<String, String>,
 ) -> String {

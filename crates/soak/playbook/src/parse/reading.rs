@@ -6,21 +6,21 @@ use std::{
 };
 
 pub(super) use walrus_settings_file::mistake::shown;
-use walrus_settings_file::yaml::{Node, Place, Value, position};
+use walrus_settings_file::yaml::{Node, NodePosition, Value, position};
 
 use super::mistake::{Mistake, Mistakes, nearest, plain};
 use crate::language::{Key, Kind, Without};
 
 /// The flag of variables, which messages name instead of a file.
 const SET: &str = "--set";
-pub(super) const COMMAND_LINE: Place = Place { file: usize::MAX, node: 0 };
+pub(super) const COMMAND_LINE: NodePosition = NodePosition { file: usize::MAX, node: 0 };
 
 #[derive(Debug, Default)]
 pub(super) struct Reading {
     pub(super) files: Vec<(PathBuf, String)>,
-    found: Vec<(Place, Mistake)>,
+    found: Vec<(NodePosition, Mistake)>,
     /// Values with a mistake. Further mistakes in them are not reported.
-    unknown: BTreeSet<Place>,
+    unknown: BTreeSet<NodePosition>,
     pub(super) known: Known,
 }
 
@@ -46,7 +46,7 @@ pub(super) struct Known {
     /// Whether nodes join during the run.
     pub(super) grows: bool,
     /// Targets with the number of nodes that they need.
-    pub(super) needs: Vec<(Place, String, u32)>,
+    pub(super) needs: Vec<(NodePosition, String, u32)>,
     /// Racks of local nodes.
     pub(super) racks: Vec<String>,
     /// `None` also for Kafka, whose rules are others.
@@ -56,7 +56,7 @@ pub(super) struct Known {
 impl Reading {
     pub(super) fn wrong(
         &mut self,
-        place: Place,
+        place: NodePosition,
         found: impl Into<String>,
         expected: impl Into<String>,
         nearest: Option<String>,
@@ -80,7 +80,7 @@ impl Reading {
     }
 
     /// Reports no further mistakes in this value.
-    pub(super) fn leave(&mut self, place: Place) {
+    pub(super) fn leave(&mut self, place: NodePosition) {
         self.unknown.insert(place);
     }
 
@@ -181,7 +181,7 @@ impl Reading {
 /// Entries of a mapping, by their keys.
 #[derive(Debug)]
 pub(super) struct Fields<'n> {
-    pub(super) place: Place,
+    pub(super) place: NodePosition,
     keys: Vec<Key>,
     given: BTreeMap<&'static str, &'n Node>,
 }

@@ -38,14 +38,14 @@ pub(crate) struct Consumer {
     habits: Fetching,
     reader: Option<Reader>,
     /// By partition.
-    places: BTreeMap<i32, Place>,
+    places: BTreeMap<i32, ConsumerPosition>,
     /// By node. A session is taken out during a request, so that an error ends it.
     fetch_sessions: BTreeMap<i32, FetchSession>,
     /// Whether the last poll has made progress in a partition that has more.
     is_catching_up: bool,
 }
 
-struct Place {
+struct ConsumerPosition {
     position: Position,
     /// The leader epoch in which the position was last found valid.
     validated_in: Option<i32>,
@@ -98,7 +98,8 @@ impl Consumer {
         if let Some(reader) = &self.reader {
             reader.starts(partition, position.offset);
         }
-        self.places.insert(partition, Place { position, validated_in: None, follower: None });
+        self.places
+            .insert(partition, ConsumerPosition { position, validated_in: None, follower: None });
     }
 
     pub(crate) fn stop(&mut self, partition: i32) {
