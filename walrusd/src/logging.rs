@@ -209,8 +209,8 @@ mod tests {
     #[test]
     fn a_line_of_text_is_one_line_whatever_clients_are_called() {
         #[derive(Clone, Default)]
-        struct Kept(Arc<Mutex<Vec<u8>>>);
-        impl io::Write for Kept {
+        struct CapturedOutput(Arc<Mutex<Vec<u8>>>);
+        impl io::Write for CapturedOutput {
             fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
                 self.0.lock().unwrap().extend_from_slice(bytes);
                 Ok(bytes.len())
@@ -219,7 +219,7 @@ mod tests {
                 Ok(())
             }
         }
-        let kept = Kept::default();
+        let kept = CapturedOutput::default();
         let name = "a\nb\x1b[2J\u{202e}";
         let writer = kept.clone();
         let log = tracing_subscriber::fmt()

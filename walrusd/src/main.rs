@@ -19,7 +19,7 @@ use walrus_config::{
 };
 use walrusd::{
     config_check, secrets,
-    tools::{self, Verdict},
+    tools::{self, Integrity},
 };
 
 /// The exit status of `walrusd storage` when it has found damage.
@@ -61,8 +61,8 @@ fn main() -> ExitCode {
         Some(Command::Storage { command, output }) => with_config(&args.flags, |config| {
             let out = &mut io::BufWriter::new(io::stdout().lock());
             match tools::run(&command, &config, output, out) {
-                Ok(Verdict::Intact) => ExitCode::SUCCESS,
-                Ok(Verdict::Damaged) => ExitCode::from(DAMAGED),
+                Ok(Integrity::Intact) => ExitCode::SUCCESS,
+                Ok(Integrity::Damaged) => ExitCode::from(DAMAGED),
                 Err(error) if error.downcast_ref().is_some_and(is_closed) => ExitCode::SUCCESS,
                 Err(error) => ended(Err(error)),
             }

@@ -77,13 +77,13 @@ impl RetainedLimit {
 pub(super) struct Retained(Mutex<Option<RetainedSegments>>);
 
 /// The store's disk and directory.
-pub(super) type Place<'a> = (&'a Arc<dyn Disk>, &'a Path);
+pub(super) type StoreDirectory<'a> = (&'a Arc<dyn Disk>, &'a Path);
 
 impl Retained {
     /// Calls `act` with the files. Lists them the first time.
     fn with<T>(
         &self,
-        (disk, dir): Place<'_>,
+        (disk, dir): StoreDirectory<'_>,
         act: impl FnOnce(&mut RetainedSegments) -> io::Result<T>,
     ) -> io::Result<T> {
         let mut known = self.0.lock();
@@ -97,7 +97,7 @@ impl Retained {
         Ok(done)
     }
 
-    pub(super) fn stats(&self, place: Place<'_>) -> io::Result<RetainedStats> {
+    pub(super) fn stats(&self, place: StoreDirectory<'_>) -> io::Result<RetainedStats> {
         self.with(place, |files| {
             let oldest = files.first_key_value().map(|(retained, _)| retained.at);
             Ok(RetainedStats { segments: files.len(), bytes: files.values().sum(), oldest })
@@ -108,7 +108,7 @@ impl Retained {
     /// each.
     pub(super) fn delete(
         &self,
-        (disk, dir): Place<'_>,
+        (disk, dir): StoreDirectory<'_>,
         limit: RetainedLimit,
         freed: &dyn Fn(u64),
     ) -> io::Result<usize> {
@@ -137,7 +137,7 @@ impl Retained {
     /// Moves the log of a segment that was pruned at `at` to the directory; returns whether it exists.
     pub(super) fn keep(
         &self,
-        (disk, dir): Place<'_>,
+        (disk, dir): StoreDirectory<'_>,
         id: SegmentId,
         at: TimestampMs,
     ) -> io::Result<bool> {

@@ -72,7 +72,7 @@ struct Flight {
 
 /// The decision of [`Core::plan`] about the next group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Plan {
+pub(crate) struct NextGroup {
     /// The number of waiting entries in the group, from the front; 0 in a mark.
     pub(crate) entries: usize,
     /// The length of the group.
@@ -155,7 +155,7 @@ impl Core {
     }
 
     /// Decides the next group from the sizes of the waiting entries.
-    pub(crate) fn plan(&self, waiting: impl Iterator<Item = usize>) -> Result<Plan, Blocked> {
+    pub(crate) fn plan(&self, waiting: impl Iterator<Item = usize>) -> Result<NextGroup, Blocked> {
         let mut waiting = waiting.peekable();
         let Some(first) = waiting.peek().copied() else { return Err(Blocked::Idle) };
         self.may_begin()?;
@@ -188,12 +188,12 @@ impl Core {
                 break;
             }
         }
-        Ok(Plan { entries, bytes: pages(used), next_turn })
+        Ok(NextGroup { entries, bytes: pages(used), next_turn })
     }
 
     /// Decides a mark for an idle log, if it would record anything new: that the last entries are
     /// durable, or that more groups are released.
-    pub(crate) fn plan_mark(&self) -> Option<Plan> {
+    pub(crate) fn plan_mark(&self) -> Option<NextGroup> {
         if !self.flights.is_empty() || self.failed || self.is_settled() {
             return None;
         }
@@ -201,7 +201,7 @@ impl Core {
             return Some(self.mark_here());
         }
         match self.may_turn() {
-            Ok(()) => Some(Plan { entries: 0, bytes: PAGE, next_turn: true }),
+            Ok(()) => Some(NextGroup { entries: 0, bytes: PAGE, next_turn: true }),
             Err(Turn::NeedsMark) => Some(self.mark_here()),
             Err(Turn::Blocked(_)) => None,
         }
@@ -224,8 +224,8 @@ impl Core {
         self.last_full <= self.marked && self.released <= self.released_durable
     }
 
-    const fn mark_here(&self) -> Plan {
-        Plan { entries: 0, bytes: PAGE, next_turn: false }
+    const fn mark_here(&self) -> NextGroup {
+        NextGroup { entries: 0, bytes: PAGE, next_turn: false }
     }
 
     fn may_begin(&self) -> Result<(), Blocked> {
@@ -275,7 +275,7 @@ impl Core {
     }
 
     /// Begins a planned group.
-    pub(crate) fn begin(&mut self, plan: Plan) -> Begun {
+    pub(crate) fn begin(&mut self, plan: NextGroup) -> Begun {
         if plan.next_turn {
             self.turn += 1;
             self.at = GROUPS_START;

@@ -17,7 +17,7 @@ use walrus_types::wakes;
 use super::{
     Completion, Lsn, WalFailed, WalFault,
     caller::{Log, OnHang, WATCH},
-    core::{Blocked, Core, Plan},
+    core::{Blocked, Core, NextGroup},
     format,
     overlap::{Overlap, SLOW_FLUSH, Start},
     ring::path_of,
@@ -225,7 +225,7 @@ impl Driver {
         self.plan().map(|plan| self.write(plan))
     }
 
-    fn plan(&mut self) -> Result<Plan, Blocked> {
+    fn plan(&mut self) -> Result<NextGroup, Blocked> {
         self.shared.take(&mut self.waiting);
         self.core.release(self.shared.released());
         self.open_files();
@@ -250,7 +250,7 @@ impl Driver {
         planned.is_some()
     }
 
-    fn write(&mut self, plan: Plan) {
+    fn write(&mut self, plan: NextGroup) {
         let begun = self.core.begin(plan);
         let bytes = usize::try_from(plan.bytes).expect("a file is at most 1 GiB");
         let mut buffer = self.buffer(bytes);

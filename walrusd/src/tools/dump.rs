@@ -18,7 +18,7 @@ use walrus_types::{
 };
 use walrus_wire::records::Records;
 
-use super::{Out, Verdict, folder::Folder};
+use super::{Integrity, Out, folder::Folder};
 
 /// The size of a batch's records without compression, at most.
 const INFLATED_MAX: usize = 256 << 20;
@@ -67,7 +67,7 @@ pub(super) fn run(
     from: u64,
     records: bool,
     out: &mut Out<'_>,
-) -> Result<Verdict> {
+) -> Result<Integrity> {
     if what.eq_ignore_ascii_case("metadata") {
         let stored = folder.metadata()?.context("this node has no metadata log")?;
         for (index, command) in stored.commands.iter().filter(|(index, _)| *index >= from) {
@@ -75,7 +75,7 @@ pub(super) fn run(
                 format!("{command:?}").chars().take_while(char::is_ascii_alphanumeric).collect();
             out.show(&Line::Command { index: *index, name })?;
         }
-        return Ok(Verdict::Intact);
+        return Ok(Integrity::Intact);
     }
     // Without metadata, topics go by their ids.
     let metadata =
@@ -85,13 +85,13 @@ pub(super) fn run(
         for disk in folder.disks()? {
             verdicts.push(match disk {
                 Ok((own, dir)) => wal(folder, &own, &dir, &metadata, from, out)?,
-                Err(what) => out.show(&Line::Damaged { what }).map(|()| Verdict::Damaged)?,
+                Err(what) => out.show(&Line::Damaged { what }).map(|()| Integrity::Damaged)?,
             });
         }
-        return Ok(if verdicts.contains(&Verdict::Damaged) {
-            Verdict::Damaged
+        return Ok(if verdicts.contains(&Integrity::Damaged) {
+            Integrity::Damaged
         } else {
-            Verdict::Intact
+            Integrity::Intact
         });
     }
     let partition = named(&metadata, what)?;
@@ -106,11 +106,12 @@ pub(super) fn run(
             "this node has no records of {what}\n  next: see its partitions: walrusd storage inspect"
         );
     }
-    let mut verdict = if opened.missing.is_empty() { Verdict::Intact } else { Verdict::Damaged };
+    let mut verdict =
+        if opened.missing.is_empty() { Integrity::Intact } else { Integrity::Damaged };
     for id in ids {
         let from = Offset(i64::try_from(from).unwrap_or(i64::MAX)).max(id.base);
-        if batches(&store.segment(id), from, records, out)? == Verdict::Damaged {
-            verdict = Verdict::Damaged;
+        if batches(&store.segment(id), from, records, out)? == Integrity::Damaged {
+            verdict = Integrity::Damaged;
         }
     }
     Ok(verdict)
@@ -135,8 +136,8 @@ fn batches(
     mut from: Offset,
     records: bool,
     out: &mut Out<'_>,
-) -> Result<Verdict> {
-    let mut verdict = Verdict::Intact;
+) -> Result<Integrity> {
+    let mut verdict = Integrity::Intact;
     loop {
         let read = segment.read(from, Offset(i64::MAX), CHUNK_BYTES_MAX);
         let read =
@@ -147,9 +148,9 @@ fn batches(
             Err(damage @ ReadError::Damaged { to, .. }) => {
                 out.show(&Line::Damaged { what: damage.to_string() })?;
                 if to <= from {
-                    return Ok(Verdict::Damaged);
+                    return Ok(Integrity::Damaged);
                 }
-                (from, verdict) = (to, Verdict::Damaged);
+                (from, verdict) = (to, Integrity::Damaged);
                 continue;
             }
             read => read?,
@@ -161,7 +162,7 @@ fn batches(
             let (header, batch) = item?;
             out.show(&of_header(&header))?;
             if records && !of_records(&header, batch, out)? {
-                verdict = Verdict::Damaged;
+                verdict = Integrity::Damaged;
             }
         }
         from = chunk.next;
@@ -213,7 +214,7 @@ fn wal(
     metadata: &Metadata,
     from: u64,
     out: &mut Out<'_>,
-) -> Result<Verdict> {
+) -> Result<Integrity> {
     let disk = Arc::new(folder.disk.clone());
     let opened = replay_wal(disk, own, dir, folder.settings.wal, &mut |entry| {
         let about = logged(entry.kind, entry.head);
@@ -245,7 +246,7 @@ fn wal(
     for damage in &opened.damage {
         out.show(&Line::Damaged { what: damage.to_string() })?;
     }
-    Ok(if opened.damage.is_empty() { Verdict::Intact } else { Verdict::Damaged })
+    Ok(if opened.damage.is_empty() { Integrity::Intact } else { Integrity::Damaged })
 }
 
 impl fmt::Display for Line {

@@ -24,7 +24,7 @@ use walrus_types::{
     limits::BATCH_BYTES_MAX,
 };
 
-use super::{Out, Verdict, size};
+use super::{Integrity, Out, size};
 
 /// The size of one read, unless a batch is larger.
 const WINDOW_BYTES: usize = 1 << 20;
@@ -59,7 +59,7 @@ enum Flaw {
     Offset { found: Offset, expected: Offset },
 }
 
-pub(super) fn run(file: &Path, to: Option<&Path>, out: &mut Out<'_>) -> Result<Verdict> {
+pub(super) fn run(file: &Path, to: Option<&Path>, out: &mut Out<'_>) -> Result<Integrity> {
     let store = store_of(file)?;
     let open = || read_log(fs::disk(Backend::Blocking), &store, file);
     let failed = || format!("cannot export {}", file.display());
@@ -74,7 +74,7 @@ pub(super) fn run(file: &Path, to: Option<&Path>, out: &mut Out<'_>) -> Result<V
         );
         copy(&open, RETRY_PAUSE, &mut *out.out).with_context(failed)?
     };
-    let Some(why) = &exported.damage else { return Ok(Verdict::Intact) };
+    let Some(why) = &exported.damage else { return Ok(Integrity::Intact) };
     let name = file.display().to_string();
     // If standard error is closed, the exit status remains.
     drop(writeln!(
@@ -84,7 +84,7 @@ pub(super) fn run(file: &Path, to: Option<&Path>, out: &mut Out<'_>) -> Result<V
         exported.bytes,
         printable(&name)
     ));
-    Ok(Verdict::Damaged)
+    Ok(Integrity::Damaged)
 }
 
 /// The directory of the store that has the file.

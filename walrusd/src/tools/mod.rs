@@ -22,7 +22,7 @@ use self::folder::Folder;
 
 /// Whether a command has found damage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub enum Integrity {
     Intact,
     Damaged,
 }
@@ -36,13 +36,13 @@ pub fn run(
     config: &Config,
     output: StorageOutput,
     out: &mut dyn io::Write,
-) -> Result<Verdict> {
+) -> Result<Integrity> {
     let mut out = Out { output, out };
     let verdict = match command {
         StorageCommand::Selftest { seconds, mib } => {
             let time = Duration::from_secs(u64::from(*seconds));
             out.show(&selftest::run(config, time, u64::from(*mib) << 20)?)
-                .map(|()| Verdict::Intact)?
+                .map(|()| Integrity::Intact)?
         }
         StorageCommand::Inspect | StorageCommand::Verify => {
             let reads_all = matches!(command, StorageCommand::Verify);

@@ -14,7 +14,7 @@ use walrus_storage::{
 use walrus_types::{NodeId, Offset, SegmentId, StorageId};
 
 use super::{
-    Progress, Verdict,
+    Integrity, Progress,
     folder::{Folder, segments_on_disk},
     size,
 };
@@ -145,11 +145,11 @@ pub(super) fn of(folder: &Folder, verified: bool) -> Result<Report> {
 }
 
 impl Report {
-    pub(super) fn verdict(&self) -> Verdict {
+    pub(super) fn verdict(&self) -> Integrity {
         if self.findings.iter().any(|finding| finding.damage) {
-            Verdict::Damaged
+            Integrity::Damaged
         } else {
-            Verdict::Intact
+            Integrity::Intact
         }
     }
 
@@ -382,9 +382,9 @@ impl fmt::Display for Report {
             }
         }
         f.write_str(match (self.verdict(), self.verified) {
-            (Verdict::Damaged, _) => "The directory is damaged.",
-            (Verdict::Intact, true) => "Every batch is intact.",
-            (Verdict::Intact, false) => "To check every batch: walrusd storage verify",
+            (Integrity::Damaged, _) => "The directory is damaged.",
+            (Integrity::Intact, true) => "Every batch is intact.",
+            (Integrity::Intact, false) => "To check every batch: walrusd storage verify",
         })
     }
 }

@@ -242,7 +242,7 @@ impl Holder {
             state.waiting.entry(client).or_default().insert(arrival, Waiter { bytes, granted });
             arrival
         };
-        let mut place = Place { pool: &self.pool, client, arrival, bytes };
+        let mut place = WaitTicket { pool: &self.pool, client, arrival, bytes };
         // The pool keeps the sender until it grants the memory.
         let _granted = grant.await;
         Charge { pool: Arc::clone(&self.pool), client, bytes: std::mem::take(&mut place.bytes) }
@@ -270,7 +270,7 @@ impl Holder {
 }
 
 /// A place among the waiters. Dropping it leaves the queue, or returns what was granted meanwhile.
-struct Place<'a> {
+struct WaitTicket<'a> {
     pool: &'a Pool,
     client: u64,
     arrival: u64,
@@ -278,7 +278,7 @@ struct Place<'a> {
     bytes: usize,
 }
 
-impl Drop for Place<'_> {
+impl Drop for WaitTicket<'_> {
     fn drop(&mut self) {
         if self.bytes == 0 {
             return;

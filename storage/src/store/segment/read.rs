@@ -40,7 +40,7 @@ pub struct Chunk {
 }
 
 /// Where the wanted batches are.
-enum Plan {
+enum BatchSource {
     /// In the hot tail; the read is done.
     Tail(Chunk),
     /// In the file.
@@ -97,9 +97,9 @@ impl Segment {
     ) -> Result<Option<Chunk>, ReadError> {
         let wanted = Wanted { from, end, bytes_max: bytes_max.min(CHUNK_BYTES_MAX) };
         match self.plan(&wanted)? {
-            Plan::Tail(chunk) => Ok(Some(chunk)),
-            Plan::NotLoaded => Ok(None),
-            Plan::File(part) => match self.read_file(&wanted, &part, true)? {
+            BatchSource::Tail(chunk) => Ok(Some(chunk)),
+            BatchSource::NotLoaded => Ok(None),
+            BatchSource::File(part) => match self.read_file(&wanted, &part, true)? {
                 FromFile::Read(chunk, ended) => {
                     self.remember(from, ended, &part);
                     Ok(Some(chunk))
@@ -119,9 +119,9 @@ impl Segment {
         let mut behind_damage = None;
         loop {
             let mut part = match self.plan(&wanted)? {
-                Plan::Tail(chunk) => return Ok(chunk),
-                Plan::File(part) => part,
-                Plan::NotLoaded => {
+                BatchSource::Tail(chunk) => return Ok(chunk),
+                BatchSource::File(part) => part,
+                BatchSource::NotLoaded => {
                     self.load()?;
                     continue;
                 }
@@ -174,7 +174,7 @@ impl Segment {
         }
     }
 
-    fn plan(&self, wanted: &Wanted) -> Result<Plan, ReadError> {
+    fn plan(&self, wanted: &Wanted) -> Result<BatchSource, ReadError> {
         self.check_from(wanted.from)?;
         let mut state = self.state.lock();
         if state.pruned {
@@ -182,27 +182,31 @@ impl Segment {
         }
         let cuts = state.cuts;
         let Some(known) = state.known else {
-            return Ok(Plan::NotLoaded);
+            return Ok(BatchSource::NotLoaded);
         };
         let end = wanted.end.min(known.end.offset);
         if wanted.from >= end {
-            return Ok(Plan::Tail(Chunk { next: wanted.from, ..Chunk::default() }));
+            return Ok(BatchSource::Tail(Chunk { next: wanted.from, ..Chunk::default() }));
         }
         let Some(work) = state.work.as_mut() else {
-            return Ok(Plan::NotLoaded);
+            return Ok(BatchSource::NotLoaded);
         };
         work.touched = true;
         let limit = work.written;
         if work.tail.front().is_some_and(|first| first.spot.offset <= wanted.from) {
-            return Ok(Plan::Tail(read_tail(work, known.end.offset, &Wanted { end, ..*wanted })));
+            return Ok(BatchSource::Tail(read_tail(
+                work,
+                known.end.offset,
+                &Wanted { end, ..*wanted },
+            )));
         }
         let start = match work.start_for(wanted.from) {
             Some(spot) => spot,
             None if work.index.is_whole() => self.first_spot(),
-            None => return Ok(Plan::NotLoaded),
+            None => return Ok(BatchSource::NotLoaded),
         };
         let end = (limit == known.end.position).then_some(known.end.offset);
-        Ok(Plan::File(FilePart { start, limit, end, cuts }))
+        Ok(BatchSource::File(FilePart { start, limit, end, cuts }))
     }
 
     /// Prepares for the read that continues at `ended`.

@@ -44,12 +44,12 @@ type ChunkKey = (ObjectName, u64);
 
 /// A downloaded chunk.
 #[derive(Debug)]
-enum Kept {
+enum CachedChunk {
     File(PathBuf),
     Memory(Bytes),
 }
 
-impl Kept {
+impl CachedChunk {
     /// May block on the disk.
     fn read(&self, part: Range<usize>) -> io::Result<Bytes> {
         match self {
@@ -63,7 +63,7 @@ impl Kept {
     }
 }
 
-impl Drop for Kept {
+impl Drop for CachedChunk {
     fn drop(&mut self) {
         if let Self::File(path) = self {
             // The next start deletes what is left.
@@ -76,8 +76,8 @@ impl Drop for Kept {
 pub struct Reader {
     folder: PathBuf,
     indexes: Cache<ObjectName, Arc<Index>>,
-    on_disk: Cache<ChunkKey, Arc<Kept>>,
-    in_memory: Cache<ChunkKey, Arc<Kept>>,
+    on_disk: Cache<ChunkKey, Arc<CachedChunk>>,
+    in_memory: Cache<ChunkKey, Arc<CachedChunk>>,
     is_disk_full: AtomicBool,
     downloads: Arc<Semaphore>,
     hits: AtomicU64,
@@ -210,7 +210,7 @@ impl Reader {
         name: ObjectName,
         chunk: Range<u64>,
         in_memory: bool,
-    ) -> Wanted<Arc<Kept>> {
+    ) -> Wanted<Arc<CachedChunk>> {
         let cache = if in_memory { &self.in_memory } else { &self.on_disk };
         cache.want((name, chunk.start), chunk.end - chunk.start, || {
             let bucket = bucket.clone();
@@ -220,11 +220,11 @@ impl Reader {
                 let _turn = downloads.acquire().await;
                 let bytes = bucket.get(&name.to_string(), Part::Range(chunk)).await?;
                 if in_memory {
-                    return Ok(Arc::new(Kept::Memory(bytes)));
+                    return Ok(Arc::new(CachedChunk::Memory(bytes)));
                 }
                 let written = spawn_blocking(move || {
                     let path = folder.join(format!("{:016x}", random::any::<u64>()));
-                    let kept = Arc::new(Kept::File(path.clone()));
+                    let kept = Arc::new(CachedChunk::File(path.clone()));
                     fs::create_dir_all(folder).and_then(|()| fs::write(path, bytes)).map(|()| kept)
                 });
                 written.await.map_err(BucketFailure::local)?.map_err(|why| cache_error(&why))

@@ -29,7 +29,7 @@ pub(super) const BROKER_EPOCH_JUMP: u64 = 1_000;
 
 /// A directory with a copy. The ids are those of disks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) enum Place {
+pub(crate) enum MarkDirectory {
     Node,
     Segments(Uuid),
     Log(Uuid),
@@ -43,7 +43,7 @@ pub struct Marks {
     /// Rises with every write of the copies.
     pub(crate) sequence: u64,
     /// The sequence number that was durable in each place before this write.
-    pub(crate) copies: BTreeMap<Place, u64>,
+    pub(crate) copies: BTreeMap<MarkDirectory, u64>,
     pub(crate) past: Past,
     /// The metadata log has had this entry.
     pub metadata_index: u64,
@@ -195,14 +195,14 @@ impl Marks {
 
     /// Whether a place lacks a copy that was durable there. The directory of the node has no
     /// records, and the metadata log is checked by its index.
-    pub(crate) fn is_set_back(&self, place: Place, found: &Found<Self>) -> bool {
+    pub(crate) fn is_set_back(&self, place: MarkDirectory, found: &Found<Self>) -> bool {
         let Some(durable) = self.copies.get(&place) else { return false };
         match (place, found) {
             _ if planted::is("own-disks-no-witnesses") => false,
             // A log that has moved gets a new directory, and a missing log is noticed without this.
-            (Place::Node, _)
+            (MarkDirectory::Node, _)
             | (_, Found::Damaged | Found::NotFlushed(_))
-            | (Place::Log(_), Found::Missing) => false,
+            | (MarkDirectory::Log(_), Found::Missing) => false,
             (_, Found::Missing) => true,
             (_, Found::Intact(sequence, _)) => sequence < durable,
         }

@@ -48,7 +48,7 @@ pub(crate) enum Occasion {
 
 /// What happens to the records of a segment on this disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Verdict {
+pub(crate) struct Disposal {
     /// These go to the quarantine first.
     pub(crate) surplus: Option<Surplus>,
     pub(crate) rest: Fate,
@@ -78,7 +78,7 @@ pub(crate) enum Erasure {
     Expired,
 }
 
-const KEEP: Verdict = Verdict { surplus: None, rest: Fate::Keep };
+const KEEP: Disposal = Disposal { surplus: None, rest: Fate::Keep };
 
 const fn committed(reason: QuarantineReason) -> QuarantineNote {
     QuarantineNote { reason, is_committed: true }
@@ -157,7 +157,7 @@ pub(crate) fn judge(
     id: SegmentId,
     file: &File,
     occasion: Occasion,
-) -> Verdict {
+) -> Disposal {
     let topic = metadata.topic(id.partition.topic);
     let Some((topic, chain)) = topic.zip(metadata.partition(id.partition)) else { return KEEP };
     if is_unsettled(chain, id) {
@@ -188,11 +188,11 @@ struct Case<'a> {
 }
 
 impl Case<'_> {
-    fn in_chain(&self, sealed: &Sealed, me: ReplicaId, occasion: Occasion) -> Verdict {
+    fn in_chain(&self, sealed: &Sealed, me: ReplicaId, occasion: Occasion) -> Disposal {
         let key = SegmentKey::from(self.id);
         let surplus = self.beyond(sealed.end);
         if self.chain.is_member(key, me) {
-            return Verdict { surplus, rest: Fate::Keep };
+            return Disposal { surplus, rest: Fate::Keep };
         }
         let Extent { end, bytes, digest, sealed: is_sealed, .. } = self.file.extent;
         let digests = digest.zip(sealed.digest);
@@ -202,20 +202,20 @@ impl Case<'_> {
         // A file from before a gap cannot stay, because it has the name of the filled one. But the
         // keeper may be the only replica, and may have lost its other records since then.
         if let Some(given_up) = self.given_up() {
-            return Verdict::of_all_from(key.base, given_up.note);
+            return Disposal::of_all_from(key.base, given_up.note);
         }
         if !is_same && !self.chain.given_up_in(key).is_empty() {
             if is_spare || end == key.base {
-                return Verdict { surplus, rest: Fate::Delete };
+                return Disposal { surplus, rest: Fate::Delete };
             }
             let is_committed = surplus.is_some_and(|tail| tail.note.is_committed);
             let note = QuarantineNote { reason: QuarantineReason::Damaged, is_committed };
-            return Verdict::of_all_from(key.base, note);
+            return Disposal::of_all_from(key.base, note);
         }
         if is_sealed && !is_same {
-            return Verdict::of_all_from(key.base, committed(QuarantineReason::UnknownSegment));
+            return Disposal::of_all_from(key.base, committed(QuarantineReason::UnknownSegment));
         }
-        Verdict { surplus, rest: if is_spare { Fate::Delete } else { Fate::Keep } }
+        Disposal { surplus, rest: if is_spare { Fate::Delete } else { Fate::Keep } }
     }
 
     /// Only replicas on active brokers count. When a broker drains or is fenced, a copy that this
@@ -233,31 +233,31 @@ impl Case<'_> {
         is_only_in_bucket || others >= usize::from(self.topic.factor_of(self.chain))
     }
 
-    fn dropped(&self) -> Verdict {
+    fn dropped(&self) -> Disposal {
         let Self { chain, id, .. } = *self;
         let deleted_before = self.metadata.deleted_before(id.partition).expect("it has a chain");
         let undeleted = id.base.max(deleted_before)..self.file.extent.end;
         let rest = if self.is_expired() { Fate::Expire } else { Fate::Delete };
         if undeleted.is_empty() || chain.is_reopened_since(id.epoch) {
-            return Verdict { surplus: None, rest };
+            return Disposal { surplus: None, rest };
         }
         if undeleted.start < chain.log_start() {
             // A recovery has left these offsets out.
-            return Verdict::of_all_from(undeleted.start, committed(QuarantineReason::BeyondCut));
+            return Disposal::of_all_from(undeleted.start, committed(QuarantineReason::BeyondCut));
         }
         if id.revision > 0 {
             // It was replaced, or its run has failed, unless a recovery has cut the log before it.
             if self.cut_at(&[CutCause::Restore]).is_some_and(|cut| cut <= id.base) {
-                return Verdict::of_all_from(
+                return Disposal::of_all_from(
                     undeleted.start,
                     committed(QuarantineReason::BeyondCut),
                 );
             }
-            return Verdict { surplus: self.given_up(), rest: Fate::Delete };
+            return Disposal { surplus: self.given_up(), rest: Fate::Delete };
         }
         let tail = self.beyond(self.replaced_until(&undeleted));
         let surplus = [self.given_up(), tail].into_iter().flatten().min_by_key(|found| found.from);
-        Verdict { surplus, rest }
+        Disposal { surplus, rest }
     }
 
     /// The records of the file from the first offset on that was given up without this copy.
@@ -322,7 +322,7 @@ impl Case<'_> {
     }
 }
 
-impl Verdict {
+impl Disposal {
     const fn of_all_from(from: Offset, note: QuarantineNote) -> Self {
         Self { surplus: Some(Surplus { from, note }), rest: Fate::Delete }
     }

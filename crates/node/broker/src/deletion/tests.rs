@@ -44,7 +44,7 @@ fn sealed(end: i64) -> File {
 }
 
 fn found(metadata: &Metadata, node: i32, id: SegmentId, file: File) -> Expected {
-    let Verdict { surplus, rest } = judge(metadata, member(node), id, &file, Occasion::Found);
+    let Disposal { surplus, rest } = judge(metadata, member(node), id, &file, Occasion::Found);
     (surplus.map(|surplus| (surplus.from.0, surplus.note.reason)), rest)
 }
 

@@ -21,7 +21,7 @@ use walrus_types::{NodeId, SegmentId, StorageId};
 
 use crate::data_dir::{
     DataDirError, file, folder_of,
-    marks::{Marks, Place},
+    marks::{MarkDirectory, Marks},
     slots::Found,
 };
 
@@ -106,11 +106,11 @@ impl List {
     pub(super) fn add_forgotten(&mut self, dir: &Path, storage: StorageId) {
         let marks = Marks::of_node(dir).filter(|marks| marks.owner.storage == storage);
         let Some(Marks { copies, .. }) = marks else { return };
-        self.removed_ids.retain(|id| copies.contains_key(&Place::Segments(*id)));
+        self.removed_ids.retain(|id| copies.contains_key(&MarkDirectory::Segments(*id)));
         let copy = file::read::<Self>(&dir.join(COPY), FORMAT).ok().flatten();
         let in_copy = copy.map(|copy| copy.disks).unwrap_or_default();
         for place in copies.keys() {
-            let Place::Segments(id) = *place else { continue };
+            let MarkDirectory::Segments(id) = *place else { continue };
             if self.removed_ids.contains(&id) || self.disks.iter().any(|entry| entry.id == id) {
                 continue;
             }

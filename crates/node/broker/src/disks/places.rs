@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use super::{Disks, FLUSH_HANGS};
-use crate::data_dir::marks::Place;
+use crate::data_dir::marks::MarkDirectory;
 
 #[derive(Debug)]
 pub(crate) struct Directory {
-    pub(crate) place: Place,
+    pub(crate) place: MarkDirectory,
     /// `None` while its disk is missing, has failed or hangs.
     pub(crate) path: Option<PathBuf>,
     /// Whether the node cannot start without it.
@@ -19,7 +19,7 @@ impl Disks {
     pub(crate) fn directories(&self) -> Vec<Directory> {
         let members = self.stores.members();
         let path = Some(self.site.dir.clone());
-        let mut all = vec![Directory { place: Place::Node, path, is_essential: true }];
+        let mut all = vec![Directory { place: MarkDirectory::Node, path, is_essential: true }];
         for entry in &self.known.lock().list.disks {
             let is_essential = entry.number == 0;
             let member = members.iter().find(|member| member.path == entry.path);
@@ -30,10 +30,10 @@ impl Disks {
                 });
             let (segments, log) = self.site.folders(entry);
             let path = works.then_some(segments);
-            all.push(Directory { place: Place::Segments(entry.id), path, is_essential });
+            all.push(Directory { place: MarkDirectory::Segments(entry.id), path, is_essential });
             if entry.wal.is_some() {
                 let path = works.then_some(log);
-                all.push(Directory { place: Place::Log(entry.id), path, is_essential });
+                all.push(Directory { place: MarkDirectory::Log(entry.id), path, is_essential });
             }
         }
         all

@@ -12,7 +12,7 @@ use walrus_types::{Offset, SegmentId, TimestampMs, batch, planted};
 
 use super::{Replicas, jobs::blocking};
 use crate::{
-    deletion::{self, Fate, File, Occasion, Surplus, Verdict},
+    deletion::{self, Disposal, Fate, File, Occasion, Surplus},
     peer::PeerError,
 };
 
@@ -70,7 +70,7 @@ impl Replicas {
         if self.is_member(id) {
             return Ok(());
         }
-        let verdict = Verdict { rest: Fate::Keep, ..self.judge(id, Occasion::Found) };
+        let verdict = Disposal { rest: Fate::Keep, ..self.judge(id, Occasion::Found) };
         self.note_outcome(id, self.set_aside(id, verdict))
     }
 
@@ -84,7 +84,7 @@ impl Replicas {
         Ok(())
     }
 
-    fn judge(&self, id: SegmentId, occasion: Occasion) -> Verdict {
+    fn judge(&self, id: SegmentId, occasion: Occasion) -> Disposal {
         let metadata = self.state();
         let segment = self.store.segment(id);
         let reached = self.store.reached(id);
@@ -111,7 +111,7 @@ impl Replicas {
     }
 
     /// Takes the surplus out of the file of a segment that this broker is not a member of.
-    fn set_aside(&self, id: SegmentId, verdict: Verdict) -> Result<(), QuarantineError> {
+    fn set_aside(&self, id: SegmentId, verdict: Disposal) -> Result<(), QuarantineError> {
         let Some(surplus) = verdict.surplus else { return Ok(()) };
         let segment = self.store.segment(id);
         let stays = verdict.rest == Fate::Keep;

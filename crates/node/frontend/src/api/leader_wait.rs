@@ -80,20 +80,20 @@ pub struct WaitingResponses(AtomicUsize);
 
 /// Counts one response in [`WaitingResponses`] until it is dropped.
 #[derive(Debug)]
-struct Place<'a>(&'a WaitingResponses);
+struct WaitingGuard<'a>(&'a WaitingResponses);
 
 impl WaitingResponses {
     fn others(&self) -> usize {
         self.0.load(Relaxed)
     }
 
-    fn enter(&self) -> Place<'_> {
+    fn enter(&self) -> WaitingGuard<'_> {
         self.0.fetch_add(1, Relaxed);
-        Place(self)
+        WaitingGuard(self)
     }
 }
 
-impl Drop for Place<'_> {
+impl Drop for WaitingGuard<'_> {
     fn drop(&mut self) {
         self.0.0.fetch_sub(1, Relaxed);
     }

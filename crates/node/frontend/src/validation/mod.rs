@@ -24,7 +24,7 @@ use walrus_wire::kafka_protocol::error::ResponseError;
 
 use self::{
     cache::Cache,
-    walk::{InvalidRecords, Verdict, validations, walk},
+    walk::{BatchValidation, InvalidRecords, validations, walk},
 };
 use crate::{Frontend, Refusal, log_limit::LogLimit, net::tally::Tally};
 
@@ -70,7 +70,7 @@ impl Validator {
         metadata: Arc<Metadata>,
         topic: &TopicView,
         batch: &Bytes,
-    ) -> Result<Verdict, Rejected> {
+    ) -> Result<BatchValidation, Rejected> {
         if !needs_parsed_schemas(topic) && !is_compressed(batch) {
             return Ok(walk(metadata.schemas(), &self.cache, topic, batch));
         }
@@ -80,7 +80,7 @@ impl Validator {
         } else {
             COSTLY_WALKS.try_acquire().ok()
         };
-        let Some(permit) = permit else { return Ok(Verdict::default()) };
+        let Some(permit) = permit else { return Ok(BatchValidation::default()) };
         let cache = Arc::clone(&self.cache);
         let topic = topic.clone();
         let batch = batch.clone();
@@ -134,7 +134,7 @@ impl Frontend {
         metadata: Arc<Metadata>,
         topic: &TopicView,
         batch: &Bytes,
-    ) -> Result<Verdict, Rejected> {
+    ) -> Result<BatchValidation, Rejected> {
         let revision = metadata.schemas().revision();
         let verdict = self.validator.judge(metadata, topic, batch).await?;
         if !verdict.may_be_outdated {

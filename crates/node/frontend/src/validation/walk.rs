@@ -26,7 +26,7 @@ const INFLATED_BYTES_MAX: usize = 64 << 20;
 
 /// What the validation has found in a batch.
 #[derive(Default)]
-pub(super) struct Verdict {
+pub(super) struct BatchValidation {
     /// The known schemas that keys and values name.
     pub used: BTreeSet<(Part, Tag)>,
     pub invalid: Option<InvalidRecords>,
@@ -48,7 +48,12 @@ pub(super) fn validations(topic: &TopicView) -> [(Part, Validation); 2] {
 }
 
 /// Judges all records of a batch. If the topic has no validation, it only samples the first.
-pub(super) fn walk(schemas: &Schemas, cache: &Cache, topic: &TopicView, batch: &[u8]) -> Verdict {
+pub(super) fn walk(
+    schemas: &Schemas,
+    cache: &Cache,
+    topic: &TopicView,
+    batch: &[u8],
+) -> BatchValidation {
     let name = &*topic.topic.name;
     let mut judges = validations(topic).map(|(part, validation)| Judge {
         schemas,
@@ -64,7 +69,7 @@ pub(super) fn walk(schemas: &Schemas, cache: &Cache, topic: &TopicView, batch: &
     let is_on = judges.iter().any(Judge::is_on);
     let records_max = if is_on { i32::MAX } else { 1 };
 
-    let mut verdict = Verdict::default();
+    let mut verdict = BatchValidation::default();
     if let Err(why) = judge_records(&mut judges, batch, records_max, &mut verdict)
         && is_on
     {
@@ -81,7 +86,7 @@ fn judge_records(
     judges: &mut [Judge<'_>],
     batch: &[u8],
     records_max: i32,
-    verdict: &mut Verdict,
+    verdict: &mut BatchValidation,
 ) -> Result<(), RecordsError> {
     let records = Records::decode(batch, INFLATED_BYTES_MAX)?;
     for (record, index) in records.iter().zip(0..records_max) {
@@ -91,7 +96,12 @@ fn judge_records(
 }
 
 /// Judges the key and the value of a record. It counts as one invalid record if both fail.
-fn judge_record(judges: &mut [Judge<'_>], record: &Record<'_>, index: i32, verdict: &mut Verdict) {
+fn judge_record(
+    judges: &mut [Judge<'_>],
+    record: &Record<'_>,
+    index: i32,
+    verdict: &mut BatchValidation,
+) {
     let mut is_counted = false;
     for judge in judges {
         if !judge.is_on() {
@@ -112,7 +122,7 @@ fn judge_record(judges: &mut [Judge<'_>], record: &Record<'_>, index: i32, verdi
     }
 }
 
-impl Verdict {
+impl BatchValidation {
     /// Rejects the batch for the record at `index`. The message is about the first such record.
     fn reject(&mut self, index: i32, why: &str) {
         let refusal = self.refusal.get_or_insert_with(|| {
@@ -186,7 +196,7 @@ impl<'a> Judge<'a> {
     }
 
     /// Notes the schema of a record if the registry knows it, and checks nothing.
-    fn sample(&self, record: &Record<'_>, verdict: &mut Verdict) {
+    fn sample(&self, record: &Record<'_>, verdict: &mut BatchValidation) {
         let Some(bytes) = self.bytes_of(record) else { return };
         let Some((tag, _)) = self.part.split(bytes, record.headers().flatten()) else { return };
         // The meaning can take a step for each context, so a known tag is looked up only once.
@@ -197,7 +207,7 @@ impl<'a> Judge<'a> {
         }
     }
 
-    fn check(&mut self, record: &Record<'_>, verdict: &mut Verdict) -> Result<(), Failure> {
+    fn check(&mut self, record: &Record<'_>, verdict: &mut BatchValidation) -> Result<(), Failure> {
         // A null key or value has no schema, and is always valid.
         let Some(bytes) = self.bytes_of(record) else { return Ok(()) };
         let Some((tag, body)) = self.part.split(bytes, record.headers().flatten()) else {
@@ -222,7 +232,7 @@ impl<'a> Judge<'a> {
         &self,
         tag: Tag,
         body: Body<'_>,
-        verdict: &mut Verdict,
+        verdict: &mut BatchValidation,
     ) -> Result<AcceptedSchema, Failure> {
         let id = match self.id_in_subject(tag, body) {
             Ok(id) => id,

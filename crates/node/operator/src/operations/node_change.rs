@@ -43,7 +43,7 @@ impl Facts<'_> {
 
 /// The effects of a change.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Plan {
+pub(crate) struct ChangeAssessment {
     pub changes: bool,
     pub effects: Vec<String>,
     pub warnings: Vec<String>,
@@ -64,9 +64,13 @@ pub struct OnlyCopies {
 ///
 /// # Errors
 /// The node does not exist.
-pub(crate) fn plan(facts: Facts<'_>, id: NodeId, change: Change) -> Result<Plan, ApiError> {
+pub(crate) fn plan(
+    facts: Facts<'_>,
+    id: NodeId,
+    change: Change,
+) -> Result<ChangeAssessment, ApiError> {
     let node = facts.metadata.node(id).ok_or_else(|| not_registered(facts, id))?;
-    let mut plan = Plan::default();
+    let mut plan = ChangeAssessment::default();
     match change {
         Change::Drain => drain(facts, id, node, &mut plan),
         Change::Undrain => undrain(id, node, &mut plan),
@@ -146,7 +150,7 @@ pub(super) fn leaders_of(metadata: &Metadata, id: NodeId) -> (usize, usize) {
     (free, led().count() - free)
 }
 
-fn drain(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
+fn drain(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut ChangeAssessment) {
     if removed(id, node, plan) {
         return;
     }
@@ -217,7 +221,7 @@ fn only_copies(metadata: &Metadata, id: NodeId) -> Option<OnlyCopies> {
     Some(OnlyCopies { partitions, warning })
 }
 
-fn undrain(id: NodeId, node: &Node, plan: &mut Plan) {
+fn undrain(id: NodeId, node: &Node, plan: &mut ChangeAssessment) {
     if removed(id, node, plan) {
         return;
     }
@@ -237,7 +241,7 @@ fn undrain(id: NodeId, node: &Node, plan: &mut Plan) {
     }
 }
 
-fn remove(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut Plan) {
+fn remove(facts: Facts<'_>, id: NodeId, node: &Node, plan: &mut ChangeAssessment) {
     let member = facts.members.iter().find(|member| member.id == RaftId::from(node.storage));
     if node.state == NodeState::Removed {
         plan.changes = member.is_some();
@@ -343,7 +347,7 @@ fn not_needed(facts: Facts<'_>, id: NodeId, node: &Node) -> Vec<ApiError> {
 }
 
 /// Checks that the metadata quorum keeps a majority without the node.
-fn keeps_quorum(facts: Facts<'_>, id: NodeId, leaving: &QuorumMember, plan: &mut Plan) {
+fn keeps_quorum(facts: Facts<'_>, id: NodeId, leaving: &QuorumMember, plan: &mut ChangeAssessment) {
     let serves = |member: &&QuorumMember| {
         facts
             .metadata
@@ -382,7 +386,7 @@ fn keeps_quorum(facts: Facts<'_>, id: NodeId, leaving: &QuorumMember, plan: &mut
     }
 }
 
-fn removed(id: NodeId, node: &Node, plan: &mut Plan) -> bool {
+fn removed(id: NodeId, node: &Node, plan: &mut ChangeAssessment) -> bool {
     let is_removed = node.state == NodeState::Removed;
     if is_removed {
         let error = ApiError::new(Code::Changed, format!("{id} was removed from this cluster"));

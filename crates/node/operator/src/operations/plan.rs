@@ -92,8 +92,8 @@ pub(super) fn whole(number: usize) -> u64 {
 }
 
 /// The plan of a change of a node, with `work` if it can run.
-pub(super) fn of_node(plan: node_change::Plan, work: Work) -> Judged {
-    let node_change::Plan { changes, effects, warnings, refusals, only_copies } = plan;
+pub(super) fn of_node(plan: node_change::ChangeAssessment, work: Work) -> Judged {
+    let node_change::ChangeAssessment { changes, effects, warnings, refusals, only_copies } = plan;
     let work = (changes && refusals.is_empty()).then_some(work);
     Judged { changes, effects, warnings, only_copies, refusals, work, ..Judged::default() }
 }

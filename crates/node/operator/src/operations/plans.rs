@@ -13,7 +13,7 @@ use super::node_change::OnlyCopies;
 const PLANS_MAX: usize = 64;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Kept {
+pub struct StoredPlan {
     pub plan: Plan,
     /// The work that carries the plan out; `None` if there is nothing to do.
     pub work: Option<Work>,
@@ -25,10 +25,10 @@ pub struct Kept {
 
 /// Newest last.
 #[derive(Debug, Default)]
-pub struct Plans(VecDeque<Kept>);
+pub struct Plans(VecDeque<StoredPlan>);
 
 impl Plans {
-    pub fn keep(&mut self, kept: Kept, now: TimestampMs) {
+    pub fn keep(&mut self, kept: StoredPlan, now: TimestampMs) {
         self.0.retain(|known| known.plan.expires_at_ms > now);
         if self.0.len() == PLANS_MAX {
             self.0.pop_front();
@@ -37,7 +37,7 @@ impl Plans {
     }
 
     /// A plan, unless it has expired at `now`.
-    pub fn of(&self, id: PlanId, now: TimestampMs) -> Option<&Kept> {
+    pub fn of(&self, id: PlanId, now: TimestampMs) -> Option<&StoredPlan> {
         self.0.iter().find(|kept| kept.plan.id == id && kept.plan.expires_at_ms > now)
     }
 }
@@ -49,7 +49,7 @@ mod tests {
 
     use super::*;
 
-    fn kept(id: u64, expires_at: i64) -> Kept {
+    fn kept(id: u64, expires_at: i64) -> StoredPlan {
         let wanted = Wanted::Undrain { node: NodeId(1) };
         let plan = Plan {
             cuts: Vec::new(),
@@ -68,7 +68,7 @@ mod tests {
             refusals: vec![],
             impact: Impact::default(),
         };
-        Kept { plan, work: None, segments: 0, only_copies: None }
+        StoredPlan { plan, work: None, segments: 0, only_copies: None }
     }
 
     #[test]

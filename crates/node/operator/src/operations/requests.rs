@@ -29,7 +29,7 @@ use crate::{
         kind::Planner,
         kinds,
         plan::{Judged, Known},
-        plans::Kept,
+        plans::StoredPlan,
         refusal::{not_begun, not_proposed, unexpected},
     },
 };
@@ -223,7 +223,7 @@ async fn make(operator: &Arc<Operator>, wanted: Wanted) -> Result<PlanResponse, 
         impact,
         cuts,
     };
-    let kept = Kept { plan: plan.clone(), work, segments, only_copies };
+    let kept = StoredPlan { plan: plan.clone(), work, segments, only_copies };
     operator.operations.plans.lock().keep(kept, now);
     Ok(PlanResponse { plan: Box::new(plan) })
 }
@@ -292,8 +292,8 @@ fn confirmed(plan: &Plan, given: Option<&str>) -> Result<(), ApiError> {
 }
 
 /// The work of a plan, if a plan made now would have the same work and no new warning.
-async fn still_so(operator: &Arc<Operator>, kept: Kept) -> Result<(Work, u64), ApiError> {
-    let Kept { plan, work, segments, only_copies } = kept;
+async fn still_so(operator: &Arc<Operator>, kept: StoredPlan) -> Result<(Work, u64), ApiError> {
+    let StoredPlan { plan, work, segments, only_copies } = kept;
     let (_look, judged, _gaps) = judge(operator, &plan.wanted).await?;
     if let Some(first) = judged.refusals.first() {
         return Err(first.clone());

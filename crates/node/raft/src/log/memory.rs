@@ -20,7 +20,7 @@ use crate::types::{Entry, LogId, Payload, TypeConfig, Vote};
 /// replay reaches the first purge marker, the start is unknown; see [`Memory::finish`].)
 #[derive(Debug, Default)]
 pub(super) struct Memory {
-    entries: VecDeque<Kept>,
+    entries: VecDeque<LoggedEntry>,
     purged: Option<LogId>,
     /// The last entry that files have.
     filed: Option<u64>,
@@ -41,7 +41,7 @@ struct MarkerPositions {
 }
 
 #[derive(Debug)]
-struct Kept {
+struct LoggedEntry {
     entry: Entry,
     /// `None` until the entry is durable, and for one that was read from a file.
     at: Option<Lsn>,
@@ -72,7 +72,7 @@ impl Memory {
                 self.truncate_from(index);
                 self.follow(index)?;
                 self.committed = self.committed.max(committed);
-                self.entries.push_back(Kept { entry, at: Some(at) });
+                self.entries.push_back(LoggedEntry { entry, at: Some(at) });
             }
             Record::LostLog(log_id) => {
                 let index = log_id.index;
@@ -81,7 +81,7 @@ impl Memory {
                 self.lost.insert(index);
                 // A blank entry takes its place until replay knows whether it is still needed.
                 let entry = Entry::new(log_id, Payload::Blank);
-                self.entries.push_back(Kept { entry, at: Some(at) });
+                self.entries.push_back(LoggedEntry { entry, at: Some(at) });
             }
             Record::Vote(vote) => {
                 self.set_vote(vote);
@@ -120,7 +120,7 @@ impl Memory {
                 return Err(LogInconsistency::Gap { before: index, found });
             }
             let entry = of_files.remove(&index).ok_or(LogInconsistency::File { index })?;
-            self.entries.push_front(Kept { entry, at: None });
+            self.entries.push_front(LoggedEntry { entry, at: None });
         }
         Ok(())
     }
@@ -156,7 +156,7 @@ impl Memory {
         let index = entry.index();
         let last = self.entries.back().map(|kept| kept.entry.index());
         assert!(last.is_none_or(|last| last + 1 == index), "entry {index} after {last:?}");
-        self.entries.push_back(Kept { entry, at: None });
+        self.entries.push_back(LoggedEntry { entry, at: None });
     }
 
     pub(super) fn truncate_from(&mut self, index: u64) {
@@ -250,7 +250,7 @@ impl Memory {
     }
 
     /// The entries that only the ring has.
-    fn in_ring(&self) -> impl Iterator<Item = &Kept> {
+    fn in_ring(&self) -> impl Iterator<Item = &LoggedEntry> {
         let filed = self.entries.partition_point(|kept| Some(kept.entry.index()) <= self.filed);
         self.entries.range(filed..)
     }
@@ -306,7 +306,7 @@ impl Memory {
         let entries = self.entries.iter().rev().map(|kept| &kept.entry);
         let mut sum = 0;
         entries.skip_while(|entry| entry.index() > last).find_map(|entry| {
-            sum += (size_of::<Kept>() + command_bytes(entry)) as u64;
+            sum += (size_of::<LoggedEntry>() + command_bytes(entry)) as u64;
             (sum > bytes).then(|| entry.index())
         })
     }

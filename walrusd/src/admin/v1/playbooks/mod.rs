@@ -32,16 +32,16 @@ type Named = Result<Path<u64>, PathRejection>;
 
 /// The runs that this node knows. Read from the file at the first request.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Playbooks(Arc<OnceCell<Kept>>);
+pub(super) struct Playbooks(Arc<OnceCell<RunStore>>);
 
 #[derive(Debug)]
-struct Kept {
+struct RunStore {
     runs: Mutex<Runs>,
     file: Arc<RunsFile>,
 }
 
 impl Playbooks {
-    async fn kept(&self, operator: &Operator) -> &Kept {
+    async fn kept(&self, operator: &Operator) -> &RunStore {
         let read = async || {
             let dir = data_dir::folder_of(
                 &operator.broker.config.node.data_dir,
@@ -51,13 +51,13 @@ impl Playbooks {
             let reads = Arc::clone(&file);
             let known = spawn_blocking(move || reads.read()).await;
             let runs = Runs::known(known.unwrap_or_default(), operator.broker.clock.uptime());
-            Kept { runs: Mutex::new(runs), file }
+            RunStore { runs: Mutex::new(runs), file }
         };
         self.0.get_or_init(read).await
     }
 }
 
-impl Kept {
+impl RunStore {
     /// Writes the runs to the file, in the background. A run that is lost this way is reported
     /// again.
     fn save(&self) {

@@ -37,13 +37,13 @@ pub(crate) struct Hub(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     room: Arc<Semaphore>,
-    kept: Mutex<Kept>,
+    kept: Mutex<ViewCache>,
     bench: Bench,
     lists: Lists,
 }
 
 #[derive(Debug, Default)]
-struct Kept {
+struct ViewCache {
     look: Option<(Arc<Look>, UptimeMs)>,
     frames: VecDeque<(Key, Bytes)>,
 }
@@ -87,7 +87,7 @@ impl Hub {
             self.0.bench.rest();
             self.0.lists.rest();
             if let Ok(mut kept) = self.0.kept.try_lock() {
-                *kept = Kept::default();
+                *kept = ViewCache::default();
             }
         }
     }

@@ -49,7 +49,7 @@ pub(crate) fn begin(
 
 /// The next partition of a listing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Place<'r> {
+struct PageCursor<'r> {
     topic: &'r str,
     partition: i32,
 }
@@ -59,7 +59,7 @@ fn page(
     access: &Access,
     request: &DescribeTopicPartitionsRequest,
 ) -> DescribeTopicPartitionsResponse {
-    let from = request.cursor.as_ref().map(|cursor| Place {
+    let from = request.cursor.as_ref().map(|cursor| PageCursor {
         topic: cursor.topic_name.as_str(),
         partition: cursor.partition_index,
     });
@@ -100,7 +100,7 @@ fn page(
     DescribeTopicPartitionsResponse::default().with_topics(page.topics).with_next_cursor(page.next)
 }
 
-fn judge(from: Option<Place<'_>>, named: &BTreeSet<&TopicName>) -> Result<(), Refusal> {
+fn judge(from: Option<PageCursor<'_>>, named: &BTreeSet<&TopicName>) -> Result<(), Refusal> {
     let Some(from) = from else { return Ok(()) };
     if from.partition < 0 {
         return Err(Refusal::invalid("the partition of the cursor is negative"));

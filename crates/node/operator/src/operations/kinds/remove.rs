@@ -41,7 +41,7 @@ impl Planner for Request {
         let id = self.node;
         let facts = known.facts;
         let node = facts.metadata.node(id).ok_or_else(|| node_change::not_registered(facts, id))?;
-        let node_change::Plan { changes, effects, warnings, refusals, .. } =
+        let node_change::ChangeAssessment { changes, effects, warnings, refusals, .. } =
             node_change::plan(facts, id, Change::Remove)?;
         // The operation takes these steps itself, so they are no reasons against it.
         let own_step = |refusal: &ApiError| {

@@ -153,7 +153,7 @@ impl World {
         }));
     }
 
-    fn plan(&self, node: i32, change: Change) -> Result<Plan, ApiError> {
+    fn plan(&self, node: i32, change: Change) -> Result<ChangeAssessment, ApiError> {
         let census = census::take(&self.metadata, |_| 1);
         let members = &self.members[..];
         let leader = self.leader;
@@ -169,7 +169,13 @@ impl World {
     }
 
     #[track_caller]
-    fn check(&self, node: i32, change: Change, changes: bool, refusals: &[Code]) -> Plan {
+    fn check(
+        &self,
+        node: i32,
+        change: Change,
+        changes: bool,
+        refusals: &[Code],
+    ) -> ChangeAssessment {
         let plan = self.plan(node, change).unwrap();
         let codes: Vec<Code> = plan.refusals.iter().map(|refusal| refusal.code).collect();
         assert_eq!(codes, refusals, "{plan:?}");
