@@ -8,7 +8,7 @@ use std::{
 use anyhow::{Result, ensure};
 use walrus_load::{
     client, topic,
-    verify::{Verdict, VerifyProducer, VerifySettings, read_back},
+    verify::{TopicVerification, VerifyProducer, VerifySettings, read_back},
 };
 use walrus_testing::wait::{PATIENCE, eventually, until};
 
@@ -112,7 +112,7 @@ impl Load {
     ///
     /// # Errors
     /// When something is lost, there twice, or out of order.
-    pub fn verify(self, alive: &client::Cluster) -> Result<Verdict> {
+    pub fn verify(self, alive: &client::Cluster) -> Result<TopicVerification> {
         let (history, topics) = self.stop()?;
         read(alive, &topics, &history)
     }
@@ -122,7 +122,11 @@ impl Load {
 ///
 /// # Errors
 /// When something is lost, there twice, or out of order.
-pub fn read(alive: &client::Cluster, topics: &Topics, history: &History) -> Result<Verdict> {
+pub fn read(
+    alive: &client::Cluster,
+    topics: &Topics,
+    history: &History,
+) -> Result<TopicVerification> {
     let verdict = read_back(alive, topics, history, PATIENCE)?;
     ensure!(verdict.is_clean(), "{verdict:#?}");
     ensure!(verdict.acked > 0 && verdict.records_read >= verdict.acked, "{verdict:#?}");

@@ -89,13 +89,13 @@ fn differences(kafka: &Shape, walrus: &Shape) -> Vec<Difference> {
 
 /// What a run found.
 #[derive(Debug, Default)]
-struct Verdict {
+struct CaseCounts {
     same: usize,
     known: usize,
     failed: usize,
 }
 
-fn compare(requests: &[Asked<'_>], kafka: SocketAddr, walrus: SocketAddr) -> Verdict {
+fn compare(requests: &[Asked<'_>], kafka: SocketAddr, walrus: SocketAddr) -> CaseCounts {
     let (theirs, ours) = std::thread::scope(|scope| {
         let theirs = scope.spawn(|| answers(kafka, requests));
         let ours = answers(walrus, requests);
@@ -103,7 +103,7 @@ fn compare(requests: &[Asked<'_>], kafka: SocketAddr, walrus: SocketAddr) -> Ver
     });
     let known = known::all();
     let mut seen = vec![0; known.len()];
-    let mut verdict = Verdict::default();
+    let mut verdict = CaseCounts::default();
     for (((case, version), theirs), ours) in requests.iter().zip(theirs).zip(ours) {
         let name = format!("{} v{version}", case.name);
         let (theirs, ours) = match (theirs, ours) {
@@ -163,7 +163,7 @@ fn unknown<'d>(
     found.iter().filter(is_new).collect()
 }
 
-fn run() -> Result<Verdict> {
+fn run() -> Result<CaseCounts> {
     let addresses: Vec<String> = std::env::args().skip(1).collect();
     let [kafka, walrus] = &addresses[..] else {
         anyhow::bail!("usage: walrus-differential KAFKA WALRUS");
@@ -178,7 +178,7 @@ fn run() -> Result<Verdict> {
 
 fn main() -> ExitCode {
     match run() {
-        Ok(Verdict { same, known, failed }) => {
+        Ok(CaseCounts { same, known, failed }) => {
             println!("{same} the same, {known} different for a known reason, {failed} failed");
             ExitCode::from(u8::from(failed > 0))
         }

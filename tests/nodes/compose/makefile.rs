@@ -38,9 +38,9 @@ esac
 "#;
 
 /// A directory with the Makefile and its engine.
-struct Place(TempDir);
+struct MakeDirectory(TempDir);
 
-impl Place {
+impl MakeDirectory {
     fn new() -> Result<Self> {
         let place = Self(folder()?);
         for name in ["up", "silent"] {
@@ -69,7 +69,7 @@ impl Place {
         Ok((outcome, self.file("calls")))
     }
 
-    /// As [`Place::try_make`], for a target that is made.
+    /// As [`MakeDirectory::try_make`], for a target that is made.
     fn make(&self, target: &str, env: &[(&str, &str)]) -> Result<String> {
         let (outcome, calls) = self.try_make(target, env)?;
         ensure!(outcome.status == 0, "{target}: {outcome:?}\n{calls}");
@@ -100,7 +100,7 @@ fn assert_order(calls: &str, parts: &[&str]) {
 
 #[test]
 fn a_node_that_joined_starts_with_the_others_until_it_leaves() -> Result<()> {
-    let place = Place::new()?;
+    let place = MakeDirectory::new()?;
     fs::write(place.path(".env"), "WALRUS_HOST=10.0.0.5")?;
     let three = "node1 node2 node3";
     let four = "node1 node2 node3 node4";
@@ -125,7 +125,7 @@ fn a_node_that_joined_starts_with_the_others_until_it_leaves() -> Result<()> {
 
 #[test]
 fn a_start_waits_for_every_node_and_ends_with_the_log_of_one_that_does_not_serve() -> Result<()> {
-    let place = Place::new()?;
+    let place = MakeDirectory::new()?;
     let calls = place.make("cluster-up", &[])?;
     let ready = ["node1 walrusctl", "node2 walrusctl", "node3 walrusctl", "cluster health --wait"];
     assert_order(&calls, &ready);
@@ -146,7 +146,7 @@ fn a_start_waits_for_every_node_and_ends_with_the_log_of_one_that_does_not_serve
 
 #[test]
 fn nodes_are_made_anew_one_by_one_while_others_serve() -> Result<()> {
-    let place = Place::new()?;
+    let place = MakeDirectory::new()?;
     place.make("cluster-up", &[])?;
     place.make("cluster-hotjoin", &[])?;
     for (target, up) in
@@ -165,7 +165,7 @@ fn nodes_are_made_anew_one_by_one_while_others_serve() -> Result<()> {
 
 #[test]
 fn any_node_that_runs_is_asked() -> Result<()> {
-    let place = Place::new()?;
+    let place = MakeDirectory::new()?;
     let (outcome, _) = place.try_make("cluster-status", &[])?;
     let why = &outcome.err;
     ensure!(outcome.status != 0 && why.contains("next: make cluster-up"), "{why}");
@@ -177,7 +177,7 @@ fn any_node_that_runs_is_asked() -> Result<()> {
 
 #[test]
 fn the_host_name_of_a_start_is_kept_for_the_next_one() -> Result<()> {
-    let place = Place::new()?;
+    let place = MakeDirectory::new()?;
     fs::write(place.path(".env"), "OTHER=1\nWALRUS_HOST=old")?;
     for (env, kept) in [
         (&[("WALRUS_HOST", "kafka.example.org")][..], "kafka.example.org"),
@@ -192,7 +192,7 @@ fn the_host_name_of_a_start_is_kept_for_the_next_one() -> Result<()> {
 
 #[test]
 fn the_image_is_built_once() -> Result<()> {
-    let place = Place::new()?;
+    let place = MakeDirectory::new()?;
     let calls = place.make("cluster-bootstrap", &[])?;
     let builds: Vec<&str> = calls.lines().filter(|call| call.contains("build")).collect();
     assert_eq!(builds, ["build node1"]);

@@ -5,7 +5,9 @@ use std::{ops::ControlFlow, thread, time::Duration};
 use serde::Serialize;
 use walrus_admin_api::Kind;
 use walrus_playbook::spec::Playbook;
-use walrus_sim::playbook::{Limit, Parameters, Plan, ProgressLine, Shrunk, search, shrink};
+use walrus_sim::playbook::{
+    Limit, Parameters, ProgressLine, Shrunk, SimulationPlan, search, shrink,
+};
 
 use crate::{
     cli::PlaybookRun,
@@ -62,7 +64,7 @@ pub(super) fn run(
     again: impl FnOnce(u64) -> String,
     console: &Console,
 ) -> Result<(), Failure> {
-    let plan = Plan::new(playbook, given.leave_out).map_err(|refused| {
+    let plan = SimulationPlan::new(playbook, given.leave_out).map_err(|refused| {
         let next = "skip these steps with --leave-out, or use --against local";
         Failure::new(
             Exit::Refused,

@@ -17,7 +17,7 @@ pub enum Spread {
 
 /// One partition of one of the run's topics.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Place {
+pub struct TargetPartition {
     pub topic: usize,
     pub partition: i32,
 }
@@ -50,13 +50,13 @@ impl Walk {
         Self { topics, places: topics * partitions, stay, stayed: 0, at: 0 }
     }
 
-    pub fn next_place(&mut self) -> Place {
+    pub fn next_place(&mut self) -> TargetPartition {
         if self.stayed == self.stay {
             self.at = (self.at + 1) % self.places;
             self.stayed = 0;
         }
         self.stayed += 1;
-        Place {
+        TargetPartition {
             topic: self.at % self.topics,
             partition: i32::try_from(self.at / self.topics).expect("partitions are an i32 count"),
         }

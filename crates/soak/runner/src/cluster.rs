@@ -19,7 +19,7 @@ use walrus_types::NodeId;
 
 use crate::{
     error::{Error, Kind},
-    local::Place,
+    local::NodeEnvironment,
     net::Net,
     node_process::NodeProcess,
 };
@@ -43,7 +43,7 @@ pub struct Cluster {
     /// The proxies between local nodes, if the playbook has network faults.
     pub net: Option<Arc<Net>>,
     /// Where further local nodes are started.
-    pub place: Option<AsyncMutex<Place>>,
+    pub place: Option<AsyncMutex<NodeEnvironment>>,
     /// The password of the Kafka clients, if the local nodes are secured.
     pub password: Option<Secret>,
     members: Mutex<BTreeMap<NodeId, Arc<Member>>>,
@@ -58,7 +58,7 @@ impl Cluster {
         kafka: Kafka,
         bootstrap: Vec<String>,
         admin: Option<Client>,
-        place: Option<Place>,
+        place: Option<NodeEnvironment>,
         members: Vec<Member>,
     ) -> Self {
         let members = members.into_iter().map(|member| (member.id, Arc::new(member)));
@@ -118,7 +118,7 @@ impl Cluster {
     ///
     /// # Errors
     /// The runner did not start this cluster.
-    pub fn local(&self) -> Result<&AsyncMutex<Place>, Error> {
+    pub fn local(&self) -> Result<&AsyncMutex<NodeEnvironment>, Error> {
         self.place.as_ref().ok_or_else(|| {
             Error::new(Kind::Refused, "the fault needs local nodes", "this cluster ran before")
         })

@@ -11,7 +11,7 @@ use walrus_types::NodeId;
 use crate::{
     cluster::Cluster,
     error::Error,
-    local::{Node, Place, Setup},
+    local::{Node, NodeEnvironment, Setup},
 };
 
 /// The longest wait for a new link to create its mirror.
@@ -27,7 +27,7 @@ pub(crate) async fn create(cluster: &Cluster, topic: NewTopic) -> Result<(), Err
 }
 
 /// Starts a cluster of one node.
-pub(crate) async fn start_source(place: &mut Place, name: &str) -> Result<Node, Error> {
+pub(crate) async fn start_source(place: &mut NodeEnvironment, name: &str) -> Result<Node, Error> {
     let mut node = Node::new(Setup {
         id: NodeId(1),
         addresses: place.ports.node()?,

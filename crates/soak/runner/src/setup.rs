@@ -18,7 +18,7 @@ use crate::{
     admin,
     cluster::{Cluster, Member},
     error::{Error, Kind},
-    local::{Needs, Node, Place, Ports, secured::USER},
+    local::{Needs, Node, NodeEnvironment, Ports, secured::USER},
     login,
     needs::{self, Injector},
     node_process::{NodeProcess, Remote},
@@ -113,7 +113,7 @@ async fn start(local: &Local, folder: &Path, ports: Ports, needs: Needs) -> Resu
         Some(path) => path.into(),
         None => programs::find("walrusd")?,
     };
-    let mut place = Place::new(folder, local, program, ports, needs)?;
+    let mut place = NodeEnvironment::new(folder, local, program, ports, needs)?;
     let places = (0..local.nodes).map(|_| place.one_more()).collect::<Result<Vec<_>, _>>()?;
     let peers: Vec<String> = places.iter().map(|(_, at)| place.advertised(*at)).collect();
     let peers = peers.join(",");
@@ -181,7 +181,7 @@ pub(crate) async fn joined(admin: &Client, nodes: usize) -> Result<(), Error> {
     }
 }
 
-pub fn member(node: Node, place: &Place) -> Member {
+pub fn member(node: Node, place: &NodeEnvironment) -> Member {
     let id = node.setup.id;
     let rack = place.rack(id).map(str::to_owned);
     Member { id, rack, process: NodeProcess::Local(Box::new(node)).into() }

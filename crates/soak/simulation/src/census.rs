@@ -38,7 +38,7 @@ pub(crate) struct Mark {
 
 /// Where a batch lies.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place {
+pub(crate) struct BatchLocation {
     /// `None` is the bucket.
     pub(crate) node: Option<NodeId>,
     pub(crate) path: PathBuf,
@@ -50,11 +50,11 @@ pub(crate) struct Place {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Found {
-    pub(crate) place: Place,
+    pub(crate) place: BatchLocation,
     pub(crate) marks: Vec<Mark>,
 }
 
-impl Place {
+impl BatchLocation {
     pub(crate) fn has_same_batch(&self, other: &Self) -> bool {
         self.checksum == other.checksum
     }
@@ -144,7 +144,7 @@ fn in_bytes(node: Option<NodeId>, path: &Path, bytes: &[u8]) -> Vec<Found> {
         {
             let whole = &bytes[position..position + header.batch_bytes];
             let checksum = batch::crc32c(whole);
-            let place = Place { node, path: path.to_owned(), position, checksum };
+            let place = BatchLocation { node, path: path.to_owned(), position, checksum };
             found.push(Found { place, marks: marks_of(&header, whole) });
             at += header.batch_bytes;
         } else {

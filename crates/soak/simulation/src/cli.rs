@@ -159,7 +159,7 @@ struct CommonArgs {
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Verdict {
+enum CommandOutcome {
     Passed,
     Failed,
     Interrupted,
@@ -173,9 +173,9 @@ pub(crate) fn main() -> ExitCode {
         Command::Planted(args) => find_planted(args),
     };
     match verdict {
-        Ok(Verdict::Passed) => ExitCode::SUCCESS,
-        Ok(Verdict::Failed) => ExitCode::from(1),
-        Ok(Verdict::Interrupted) => ExitCode::from(130),
+        Ok(CommandOutcome::Passed) => ExitCode::SUCCESS,
+        Ok(CommandOutcome::Failed) => ExitCode::from(1),
+        Ok(CommandOutcome::Interrupted) => ExitCode::from(130),
         Err(error) => {
             // A reader such as `head` closes the pipe on purpose.
             let kind = error.downcast_ref::<io::Error>().map(io::Error::kind);
@@ -187,7 +187,7 @@ pub(crate) fn main() -> ExitCode {
     }
 }
 
-fn run(args: RunArgs) -> Result<Verdict> {
+fn run(args: RunArgs) -> Result<CommandOutcome> {
     planted::check_variable()?;
     if let Some(parent) = args.parent {
         child::end_with(parent)?;
@@ -215,15 +215,15 @@ fn run(args: RunArgs) -> Result<Verdict> {
     } else {
         print(&report::verdict(seed, &outcome))?;
     }
-    Ok(if outcome.failure.is_some() { Verdict::Failed } else { Verdict::Passed })
+    Ok(if outcome.failure.is_some() { CommandOutcome::Failed } else { CommandOutcome::Passed })
 }
 
-fn show(source: &Source) -> Result<Verdict> {
+fn show(source: &Source) -> Result<CommandOutcome> {
     print(file::to_yaml(&source.scenario()?)?.trim_end())?;
-    Ok(Verdict::Passed)
+    Ok(CommandOutcome::Passed)
 }
 
-fn search(args: &SearchArgs) -> Result<Verdict> {
+fn search(args: &SearchArgs) -> Result<CommandOutcome> {
     planted::check_variable()?;
     let work = if let Some(time) = args.time {
         Work::NewSeeds { first: args.first.unwrap_or_else(random_seed), time }
@@ -247,18 +247,18 @@ fn search(args: &SearchArgs) -> Result<Verdict> {
     }
     print(&totals.verdict())?;
     if totals.first_failed.is_some() {
-        return Ok(Verdict::Failed);
+        return Ok(CommandOutcome::Failed);
     }
-    Ok(if totals.is_interrupted { Verdict::Interrupted } else { Verdict::Passed })
+    Ok(if totals.is_interrupted { CommandOutcome::Interrupted } else { CommandOutcome::Passed })
 }
 
-fn find_planted(args: PlantedArgs) -> Result<Verdict> {
+fn find_planted(args: PlantedArgs) -> Result<CommandOutcome> {
     let bugs = if args.bugs.is_empty() { Bug::all().collect() } else { args.bugs };
     if args.list {
         for Bug { name, effect } in bugs {
             print(&format!("{name}: {effect}"))?;
         }
-        return Ok(Verdict::Passed);
+        return Ok(CommandOutcome::Passed);
     }
     planted::check_search()?;
     let workers = Workers::new(args.jobs)?;
@@ -273,10 +273,10 @@ fn find_planted(args: PlantedArgs) -> Result<Verdict> {
     let found = format!("{} of {} planted bugs are found", bugs.len() - missed.len(), bugs.len());
     if missed.is_empty() {
         print(&format!("passed: {found}"))?;
-        return Ok(Verdict::Passed);
+        return Ok(CommandOutcome::Passed);
     }
     print(&format!("FAILED: {found}; not found: {}", missed.join(", ")))?;
-    Ok(Verdict::Failed)
+    Ok(CommandOutcome::Failed)
 }
 
 /// Shrinks a failed scenario and prints the result. The failure stands even if shrinking fails.

@@ -23,7 +23,7 @@ use walrus_metadata::{Address, Command, Metadata, NodeState};
 use walrus_storage::disk::Backend;
 use walrus_types::NodeId;
 
-use self::{effects::Disks, own::OwnMetadata, plan::Plan, survivor::Survivor};
+use self::{effects::Disks, own::OwnMetadata, plan::RecoveryPlan, survivor::Survivor};
 use super::{Out, folder::Folder};
 use crate::data_dir::marks::Marks;
 
@@ -60,7 +60,7 @@ pub fn run(command: &RecoverCommand, config: &Config, out: &mut dyn io::Write) -
         all.iter().map(|survivor| (survivor.replica, survivor.segments.iter().copied().collect()));
     let recovery = old.recover(me, &disks.collect(), now)?;
     let cuts = Disks { me, store: &folder.store()?.store }.cuts(&old, &recovery);
-    let mut plan = Plan::of(&old, &all, &recovery, cuts);
+    let mut plan = RecoveryPlan::of(&old, &all, &recovery, cuts);
     let runtime = walrus_host::local_runtime().build()?;
     if let Some(known) = old.bucket() {
         let restorable = if command.skip_bucket {

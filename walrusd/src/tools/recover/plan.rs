@@ -18,8 +18,8 @@ use walrus_types::{NodeId, Offset, time::Utc};
 use super::survivor::Survivor;
 
 #[derive(Debug, Serialize)]
-#[serde(tag = "kind", rename = "RecoveryPlan")]
-pub(super) struct Plan {
+#[serde(tag = "kind")]
+pub(super) struct RecoveryPlan {
     /// The first one becomes the only voter.
     survivors: Vec<NodeId>,
     pub(super) removed: Vec<NodeId>,
@@ -34,7 +34,7 @@ pub(super) struct Plan {
     warnings: Vec<String>,
 }
 
-impl Plan {
+impl RecoveryPlan {
     pub(super) fn of(
         old: &Metadata,
         all: &[Survivor],
@@ -139,7 +139,7 @@ fn warnings(old: &Metadata, all: &[Survivor], recovery: &Recovery) -> Vec<String
     warnings
 }
 
-impl fmt::Display for Plan {
+impl fmt::Display for RecoveryPlan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let names =
             |all: &[NodeId]| all.iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ");

@@ -11,9 +11,9 @@ const CLIENTS_MAX: usize = 1_000_000;
 
 /// A partition as one number, which sorts by topic and then by partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Place(pub(super) u64);
+pub(super) struct PartitionKey(pub(super) u64);
 
-impl Place {
+impl PartitionKey {
     pub(super) fn new(topic: u32, partition: i32) -> Self {
         Self((u64::from(topic) << 32) | u64::from(partition.cast_unsigned()))
     }
@@ -62,7 +62,7 @@ pub(super) struct Clients {
 
 /// Records that were read in a topic to which their writer is not known to write.
 #[derive(Debug, Default)]
-pub(super) struct Strangers(BTreeMap<(u32, Place), Stranger>);
+pub(super) struct Strangers(BTreeMap<(u32, PartitionKey), Stranger>);
 
 #[derive(Debug)]
 struct Stranger {
@@ -75,7 +75,7 @@ impl Strangers {
     pub(super) fn add(
         &mut self,
         writer: u32,
-        place: Place,
+        place: PartitionKey,
         t: u64,
         offset: Option<u64>,
         count: u64,
@@ -98,7 +98,7 @@ pub(super) struct Topic {
     /// Acknowledged records that no GET returned.
     pub(super) undelivered: u64,
     /// The partition, time, writer and number of the first one.
-    pub(super) first_undelivered: Option<(Place, u64, u32, u64)>,
+    pub(super) first_undelivered: Option<(PartitionKey, u64, u32, u64)>,
 }
 
 impl Clients {

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{clients::Place, error::EntryError};
+use super::{clients::PartitionKey, error::EntryError};
 use crate::entry::Undecided;
 
 /// A history with more is refused, because all of them are kept in memory.
@@ -75,14 +75,14 @@ impl Remainder {
 #[derive(Debug, Default)]
 pub(super) struct Cuts {
     /// In the order of their times.
-    all: BTreeMap<Place, Vec<Cut>>,
+    all: BTreeMap<PartitionKey, Vec<Cut>>,
     count: usize,
     /// The topics without retention.
     retained: BTreeSet<u32>,
 }
 
 impl Cuts {
-    pub(super) fn add(&mut self, place: Place, cut: Cut) -> Result<(), EntryError> {
+    pub(super) fn add(&mut self, place: PartitionKey, cut: Cut) -> Result<(), EntryError> {
         if self.count == CUTS_MAX {
             return Err(EntryError::TooMany { kind: "cuts of partitions", max: CUTS_MAX });
         }
@@ -97,12 +97,12 @@ impl Cuts {
         self.retained.insert(topic);
     }
 
-    pub(super) fn of(&self, place: Place) -> &[Cut] {
+    pub(super) fn of(&self, place: PartitionKey) -> &[Cut] {
         self.all.get(&place).map_or(&[], Vec::as_slice)
     }
 
     /// What the cuts after the time `t` leave. Gaps do not count, because they move no offset.
-    pub(super) fn after(&self, place: Place, t: u64) -> Remainder {
+    pub(super) fn after(&self, place: PartitionKey, t: u64) -> Remainder {
         let mut left = Remainder::EVERYTHING;
         for cut in self.of(place) {
             if cut.t <= t || cut.is_gap() {
@@ -123,23 +123,23 @@ impl Cuts {
     }
 
     /// The first cut that gives up a record which had this offset at the time `t`.
-    pub(super) fn taking(&self, place: Place, offset: u64, t: u64) -> Option<&Cut> {
+    pub(super) fn taking(&self, place: PartitionKey, offset: u64, t: u64) -> Option<&Cut> {
         self.of(place).iter().find(|cut| cut.t > t && cut.takes(offset))
     }
 
     /// Whether a cut begins between the records at two offsets.
-    pub(super) fn separates(&self, place: Place, offset: u64, other: u64) -> bool {
+    pub(super) fn separates(&self, place: PartitionKey, offset: u64, other: u64) -> bool {
         self.of(place).iter().any(|cut| (offset < cut.from) != (other < cut.from))
     }
 
     /// Whether the offset is in a gap at the time `t`.
-    pub(super) fn is_in_gap(&self, place: Place, offset: u64, t: u64) -> bool {
+    pub(super) fn is_in_gap(&self, place: PartitionKey, offset: u64, t: u64) -> bool {
         self.of(place).iter().any(|cut| cut.t <= t && cut.is_gap() && cut.takes(offset))
     }
 
     /// The greatest log start offset that the plans allow at the time `t`: the end of the gaps that
     /// follow each other from offset 0. With retention any start is allowed.
-    pub(super) fn start_max(&self, place: Place, t: u64) -> u64 {
+    pub(super) fn start_max(&self, place: PartitionKey, t: u64) -> u64 {
         if !self.retained.contains(&place.topic()) {
             return u64::MAX;
         }

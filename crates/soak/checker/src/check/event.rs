@@ -2,7 +2,7 @@
 
 use std::io;
 
-use super::{clients::Place, sort::Sorter};
+use super::{clients::PartitionKey, sort::Sorter};
 
 /// Represents an unknown number.
 const NONE: u64 = u64::MAX;
@@ -29,7 +29,7 @@ pub(super) enum Event {
 /// The partition and the time of an event. The line decides between events at the same time.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct When {
-    pub(super) place: Place,
+    pub(super) place: PartitionKey,
     pub(super) t: u64,
     pub(super) line: u64,
 }
@@ -53,7 +53,7 @@ pub(super) fn write(
     sorter.push([place.0, t, line, (u64::from(reader) << 3) | kind, a, b, c])
 }
 
-pub(super) fn read([place, t, _, kind, a, b, c]: [u64; 7]) -> (Place, u64, u32, Event) {
+pub(super) fn read([place, t, _, kind, a, b, c]: [u64; 7]) -> (PartitionKey, u64, u32, Event) {
     let some = |number: u64| (number != NONE).then_some(number);
     let event = match kind & 7 {
         0 => Event::Acked { end: a },
@@ -64,5 +64,5 @@ pub(super) fn read([place, t, _, kind, a, b, c]: [u64; 7]) -> (Place, u64, u32, 
         5 => Event::Committed { offset: a, asked: some(b) },
         _ => Event::Fetched { offset: some(a), asked: some(b) },
     };
-    (Place(place), t, u32::try_from(kind >> 3).unwrap_or_default(), event)
+    (PartitionKey(place), t, u32::try_from(kind >> 3).unwrap_or_default(), event)
 }

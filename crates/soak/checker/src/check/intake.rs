@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::{
-    clients::{Clients, Place, Reader, Topic, Writer},
+    clients::{Clients, PartitionKey, Reader, Topic, Writer},
     cuts::{Cut, Cuts, Restore},
     error::{EntryError, Refusal},
     event::{self, Event, When},
@@ -102,8 +102,8 @@ impl Intake {
         }
     }
 
-    fn place(&mut self, topic: &str, partition: i32) -> Result<Place, Refusal> {
-        Ok(Place::new(self.clients.topic(topic)?, partition))
+    fn place(&mut self, topic: &str, partition: i32) -> Result<PartitionKey, Refusal> {
+        Ok(PartitionKey::new(self.clients.topic(topic)?, partition))
     }
 
     fn declare_sparse(&mut self, topic: &str, tombstone_ms: Option<u64>) -> Result<(), Refusal> {
@@ -120,7 +120,7 @@ impl Intake {
     fn restored(
         &mut self,
         t: u64,
-        place: Place,
+        place: PartitionKey,
         kept: Range<i64>,
         safe_until: u64,
         lost_at: Option<u64>,
@@ -135,7 +135,7 @@ impl Intake {
     fn cut(
         &mut self,
         t: u64,
-        place: Place,
+        place: PartitionKey,
         from: i64,
         to: Option<i64>,
         undecided: Undecided,
@@ -182,7 +182,7 @@ impl Intake {
     fn sent(&mut self, span: Span, sent: Sent) -> Result<(), Refusal> {
         checked(span, None)?;
         let (number, writer) = self.clients.declared_writer(span.writer)?;
-        let place = Place::new(writer.topic, span.partition);
+        let place = PartitionKey::new(writer.topic, span.partition);
         Ok(self.sparse.sent(place, number, span, sent)?)
     }
 
@@ -246,7 +246,7 @@ impl Intake {
     }
 
     /// In a topic without retention only a plan may raise the log start offset.
-    fn check_log_start(&mut self, t: u64, place: Place, start: u64) {
+    fn check_log_start(&mut self, t: u64, place: PartitionKey, start: u64) {
         // The offsets before a start that was seen earlier are already reported.
         let seen = self.partitions.get(place).log_start;
         let accounted = seen.max(self.cuts.start_max(place, t));
@@ -316,7 +316,7 @@ impl Intake {
         let (number, writer) = self.clients.declared_writer(span.writer)?;
         let topic = writer.topic;
         let promise = writer.promise;
-        let place = Place::new(topic, span.partition);
+        let place = PartitionKey::new(topic, span.partition);
         match what {
             What::Refused => self.seen.refused += span.count,
             What::Unknown => {
@@ -352,7 +352,7 @@ impl Intake {
 
     /// The last records of a span that later cuts are allowed to take. The span was acknowledged at
     /// the time `t`, from the offset `first` on.
-    fn cut_off(&self, place: Place, span: Span, t: u64, first: u64) -> Span {
+    fn cut_off(&self, place: PartitionKey, span: Span, t: u64, first: u64) -> Span {
         let left = self.cuts.after(place, t);
         // The bucket was said to have these records, so they count as lost beyond the cut.
         let is_promised = t <= left.records_until;
@@ -448,7 +448,7 @@ impl Intake {
     /// after the run.
     fn when(&self, t: u64, r: u64, partition: i32) -> Result<(u32, When, bool), Refusal> {
         let (number, reader) = self.clients.reader(r)?;
-        let place = Place::new(reader.topic, partition);
+        let place = PartitionKey::new(reader.topic, partition);
         Ok((number, When { place, t, line: self.seen.lines }, reader.last))
     }
 }

@@ -3,7 +3,7 @@
 use std::{collections::HashMap, io};
 
 use super::{
-    clients::Place,
+    clients::PartitionKey,
     event::{self, Event, When},
     sort::Sorter,
 };
@@ -36,8 +36,8 @@ struct Acked {
 /// The events that may continue.
 #[derive(Debug, Default)]
 pub(super) struct Joined {
-    reads: HashMap<(u32, Place), Read>,
-    acked: HashMap<Place, Acked>,
+    reads: HashMap<(u32, PartitionKey), Read>,
+    acked: HashMap<PartitionKey, Acked>,
 }
 
 impl Joined {
@@ -74,7 +74,7 @@ impl Joined {
         &mut self,
         events: &mut Sorter<7>,
         reader: u32,
-        place: Place,
+        place: PartitionKey,
     ) -> io::Result<()> {
         self.reads.remove(&(reader, place)).map_or(Ok(()), |read| write_read(events, reader, read))
     }
@@ -85,7 +85,7 @@ impl Joined {
         &mut self,
         events: &mut Sorter<7>,
         reader: u32,
-        place: Place,
+        place: PartitionKey,
     ) -> io::Result<()> {
         let Some(read) = self.reads.remove(&(reader, place)) else { return Ok(()) };
         write_read(events, reader, Read { until: read.when.t, ..read })

@@ -3,7 +3,7 @@
 use std::io;
 
 use super::{
-    clients::{Clients, Place},
+    clients::{Clients, PartitionKey},
     sort::{Sorted, Sorter},
     tally::Tally,
 };
@@ -12,7 +12,7 @@ use crate::verdict::Kind;
 /// Records of one writer at consecutive offsets, as a client saw them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Seen {
-    pub(super) place: Place,
+    pub(super) place: PartitionKey,
     pub(super) offset: u64,
     pub(super) count: u64,
     pub(super) writer: u32,
@@ -69,7 +69,7 @@ impl Offsets {
         let mut known: Option<Seen> = None;
         while let Some([place, offset, count, writer, seq]) = sorted.next()? {
             let writer = u32::try_from(writer).unwrap_or_default();
-            let seen = Seen { place: Place(place), offset, count, writer, seq };
+            let seen = Seen { place: PartitionKey(place), offset, count, writer, seq };
             let Some(before) =
                 known.filter(|known| known.place == seen.place && known.end() > seen.offset)
             else {

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use super::clients::Place;
+use super::clients::PartitionKey;
 
 /// All partitions of the history.
 #[derive(Debug, Default)]
-pub(super) struct Partitions(BTreeMap<Place, Partition>);
+pub(super) struct Partitions(BTreeMap<PartitionKey, Partition>);
 
 impl Partitions {
-    pub(super) fn get(&self, place: Place) -> Partition {
+    pub(super) fn get(&self, place: PartitionKey) -> Partition {
         self.0.get(&place).copied().unwrap_or_default()
     }
 
-    pub(super) fn at(&mut self, place: Place) -> &mut Partition {
+    pub(super) fn at(&mut self, place: PartitionKey) -> &mut Partition {
         self.0.entry(place).or_default()
     }
 

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use super::{
-    clients::{Clients, Place},
+    clients::{Clients, PartitionKey},
     error::EntryError,
     tally::Tally,
 };
@@ -25,9 +25,9 @@ type Events = BTreeMap<u64, Vec<QueueEvent>>;
 #[derive(Debug, Default)]
 pub(super) struct Queues {
     /// By group and partition.
-    all: BTreeMap<(Option<u32>, Place), Events>,
+    all: BTreeMap<(Option<u32>, PartitionKey), Events>,
     /// The offsets that had a record after the run.
-    log: BTreeMap<Place, Vec<Range<u64>>>,
+    log: BTreeMap<PartitionKey, Vec<Range<u64>>>,
     items: usize,
 }
 
@@ -35,7 +35,7 @@ impl Queues {
     pub(super) fn add(
         &mut self,
         group: Option<u32>,
-        place: Place,
+        place: PartitionKey,
         offset: u64,
         event: QueueEvent,
     ) -> Result<(), EntryError> {
@@ -48,7 +48,7 @@ impl Queues {
         Ok(())
     }
 
-    pub(super) fn in_log(&mut self, place: Place, offsets: Range<u64>) {
+    pub(super) fn in_log(&mut self, place: PartitionKey, offsets: Range<u64>) {
         let all = self.log.entry(place).or_default();
         match all.last_mut().filter(|last| last.end == offsets.start) {
             Some(last) => last.end = offsets.end,
@@ -71,7 +71,7 @@ impl Queues {
 struct Findings<'a> {
     clients: &'a Clients,
     tally: &'a mut Tally,
-    place: Place,
+    place: PartitionKey,
 }
 
 impl Findings<'_> {

@@ -3,7 +3,7 @@
 use std::io;
 
 use super::{
-    clients::{Clients, Place, Writer},
+    clients::{Clients, PartitionKey, Writer},
     offsets::{self, Offsets},
     partitions::{Missing, Partition, Partitions, below},
     sort::Sorter,
@@ -73,7 +73,7 @@ pub(super) fn add(
 ) -> io::Result<()> {
     // Three bits are enough for `what`, the others for 70,000 years.
     let what = (t << 3) | u64::from(what as u8);
-    let stream = Place::new(writer, span.partition).0;
+    let stream = PartitionKey::new(writer, span.partition).0;
     sorter.push([stream, span.seq, what, offset.unwrap_or(u64::MAX), span.count])
 }
 
@@ -81,7 +81,7 @@ pub(super) fn add(
 #[derive(Debug, Clone, Copy)]
 struct Stream {
     writer: u32,
-    place: Place,
+    place: PartitionKey,
     promise: Promise,
     partition: Partition,
 }
@@ -134,7 +134,7 @@ impl Records<'_> {
                 if let Some((_, mut last)) = front.take() {
                     self.advance(&mut last, u64::MAX)?;
                 }
-                front = self.stream(Place(key)).map(|stream| (key, Front::new(stream)));
+                front = self.stream(PartitionKey(key)).map(|stream| (key, Front::new(stream)));
             }
             // Records of an undeclared writer are reported as foreign elsewhere.
             let Some((_, front)) = &mut front else { continue };
@@ -153,10 +153,10 @@ impl Records<'_> {
         Ok(())
     }
 
-    fn stream(&self, key: Place) -> Option<Stream> {
+    fn stream(&self, key: PartitionKey) -> Option<Stream> {
         let writer = key.topic();
         let Writer { topic, promise, .. } = self.clients.writers[writer as usize].as_ref()?;
-        let place = Place::new(*topic, key.partition());
+        let place = PartitionKey::new(*topic, key.partition());
         Some(Stream { writer, place, promise: *promise, partition: self.partitions.get(place) })
     }
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::{
-    clients::{Clients, Place},
+    clients::{Clients, PartitionKey},
     cuts::Cuts,
     error::EntryError,
     tally::Tally,
@@ -22,7 +22,7 @@ const EVENTS_MAX: usize = 10_000_000;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct SchemaEvent {
     pub(super) t: u64,
-    pub(super) place: Place,
+    pub(super) place: PartitionKey,
     pub(super) what: OfSchema,
 }
 

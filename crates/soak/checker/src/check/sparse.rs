@@ -13,7 +13,7 @@ use std::{
 };
 
 use super::{
-    clients::{Clients, Place},
+    clients::{Clients, PartitionKey},
     cuts::Cuts,
     error::EntryError,
     partitions::Partitions,
@@ -29,9 +29,9 @@ use crate::{
 const ITEMS_MAX: u64 = 10_000_000;
 
 /// A partition, a writer and the number of its record.
-type Record = (Place, u32, u64);
+type Record = (PartitionKey, u32, u64);
 /// A partition and an offset.
-type Position = (Place, u64);
+type Position = (PartitionKey, u64);
 /// A record of a key, with its offset if any client knows it.
 type Version = (Option<u64>, Sent);
 
@@ -47,7 +47,7 @@ pub(super) struct Sent {
 /// Offsets of which a reader received no record, although it continued behind them.
 #[derive(Debug, Clone)]
 pub(super) struct Jump {
-    pub(super) place: Place,
+    pub(super) place: PartitionKey,
     pub(super) reader: u32,
     pub(super) over: Range<u64>,
     /// When the reader started or sought last.
@@ -89,12 +89,12 @@ impl Sparse {
         self.topics.insert(topic, tombstone_ms.map(|ms| ms.saturating_mul(1_000)));
     }
 
-    pub(super) fn has(&self, place: Place) -> bool {
+    pub(super) fn has(&self, place: PartitionKey) -> bool {
         self.topics.contains_key(&place.topic())
     }
 
     /// How long a tombstone stays, if the topic is compacted.
-    pub(super) fn tombstone_us(&self, place: Place) -> Option<u64> {
+    pub(super) fn tombstone_us(&self, place: PartitionKey) -> Option<u64> {
         self.topics.get(&place.topic()).copied().flatten()
     }
 
@@ -103,13 +103,13 @@ impl Sparse {
     }
 
     /// Whether the log of this reader ends at the last stable offset.
-    pub(super) fn waits_for_transactions(&self, place: Place, reader: u32) -> bool {
+    pub(super) fn waits_for_transactions(&self, place: PartitionKey, reader: u32) -> bool {
         self.has(place) && !self.uncommitted.contains(&reader)
     }
 
     pub(super) fn sent(
         &mut self,
-        place: Place,
+        place: PartitionKey,
         writer: u32,
         span: Span,
         sent: Sent,
@@ -122,7 +122,7 @@ impl Sparse {
 
     pub(super) fn acked(
         &mut self,
-        place: Place,
+        place: PartitionKey,
         writer: u32,
         span: Span,
         t: u64,
@@ -144,7 +144,7 @@ impl Sparse {
 
     pub(super) fn read(
         &mut self,
-        place: Place,
+        place: PartitionKey,
         writer: u32,
         span: Span,
         t: u64,
@@ -167,7 +167,7 @@ impl Sparse {
     }
 
     /// The numbers of these records; none if the rest of the checker judges their topic.
-    fn numbers(&mut self, place: Place, span: Span) -> Result<Range<u64>, EntryError> {
+    fn numbers(&mut self, place: PartitionKey, span: Span) -> Result<Range<u64>, EntryError> {
         let count = if self.has(place) { span.count } else { 0 };
         self.count(count)?;
         Ok(span.seq..span.seq + count)
@@ -196,7 +196,7 @@ pub(super) struct Judge<'a> {
     /// Transactions of which a `read_committed` consumer received a record.
     visible: BTreeSet<u64>,
     /// The records of each key.
-    keys: BTreeMap<(Place, u64), Vec<Version>>,
+    keys: BTreeMap<(PartitionKey, u64), Vec<Version>>,
 }
 
 impl<'a> Judge<'a> {
@@ -245,7 +245,7 @@ impl<'a> Judge<'a> {
             seen.pruned += u64::from(*offset < partition.log_start);
             seen.unread += u64::from(*offset >= partition.log_start && !partition.is_read);
         }
-        let is_checked = |place: Place| {
+        let is_checked = |place: PartitionKey| {
             self.sparse.tombstone_us(place).is_some() && self.partitions.get(place).is_read
         };
         seen.keys += self.keys.keys().map(|(place, _)| u64::from(is_checked(*place))).sum::<u64>();
@@ -355,7 +355,7 @@ impl<'a> Judge<'a> {
 
     /// The transactions of a group that took effect have consumed each record exactly once.
     fn inputs(&self, tally: &mut Tally) {
-        let mut groups: BTreeMap<(Option<u32>, Place), Vec<&Input>> = BTreeMap::new();
+        let mut groups: BTreeMap<(Option<u32>, PartitionKey), Vec<&Input>> = BTreeMap::new();
         for input in &self.sparse.inputs {
             let group = self.clients.readers[input.reader as usize].group;
             groups.entry((group, input.at.0)).or_default().push(input);
@@ -388,7 +388,7 @@ impl<'a> Judge<'a> {
     }
 
     /// Whether a transaction has consumed the record of `place` that it read at the time `t`.
-    fn consumption(&self, transaction: u64, place: Place, t: u64) -> Consumption {
+    fn consumption(&self, transaction: u64, place: PartitionKey, t: u64) -> Consumption {
         // A restore may keep the offsets of a recent transaction without its records, or its
         // records without its offsets.
         let is_recent =
@@ -421,7 +421,7 @@ impl<'a> Judge<'a> {
         self.transactions.place(transaction).is_some_and(|place| self.is_whole(place))
     }
 
-    fn is_whole(&self, place: Place) -> bool {
+    fn is_whole(&self, place: PartitionKey) -> bool {
         let partition = self.partitions.get(place);
         partition.is_read && partition.log_start == 0 && self.sparse.tombstone_us(place).is_none()
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::clients::{Clients, Place};
+use super::clients::{Clients, PartitionKey};
 use crate::verdict::{Anomaly, Example, Kind};
 
 /// The number of examples that are kept of each kind.
@@ -18,7 +18,7 @@ impl Tally {
         &mut self,
         clients: &Clients,
         kind: Kind,
-        place: Place,
+        place: PartitionKey,
         count: u64,
         example: impl FnOnce() -> (Option<u64>, Option<i64>, String),
     ) {

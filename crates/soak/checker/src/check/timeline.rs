@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, io};
 
 use super::{
-    clients::{Clients, Place, Reader},
+    clients::{Clients, PartitionKey, Reader},
     event::{self, Event},
     group::Group,
     partitions::Partitions,
@@ -55,7 +55,7 @@ struct Bounds {
 /// The partition, time and reader of an event.
 #[derive(Debug, Clone, Copy)]
 struct At {
-    place: Place,
+    place: PartitionKey,
     t: u64,
     reader: u32,
 }
@@ -63,7 +63,7 @@ struct At {
 impl Timeline<'_> {
     pub(super) fn judge(mut self, sorter: Sorter<7>) -> io::Result<()> {
         let mut sorted = sorter.finish()?;
-        let mut place = Place(0);
+        let mut place = PartitionKey(0);
         let mut scene = Scene::default();
         while let Some(item) = sorted.next()? {
             let (key, t, reader, event) = event::read(item);

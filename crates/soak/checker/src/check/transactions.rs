@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    clients::{Clients, Place},
+    clients::{Clients, PartitionKey},
     error::EntryError,
     tally::Tally,
 };
@@ -18,7 +18,7 @@ const ITEMS_MAX: usize = 10_000_000;
 /// A transaction and the number of one of its records.
 type Record = (u64, u64);
 /// A partition and an offset.
-type Position = (Place, i64);
+type Position = (PartitionKey, i64);
 
 #[derive(Debug)]
 pub(super) struct Transaction {
@@ -28,7 +28,7 @@ pub(super) struct Transaction {
     pub(super) records: u64,
     pub(super) inputs: Vec<Record>,
     /// The partition of its first record.
-    pub(super) place: Place,
+    pub(super) place: PartitionKey,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -100,7 +100,7 @@ impl Transactions {
     }
 
     /// The partition of its first record.
-    pub(super) fn place(&self, id: u64) -> Option<Place> {
+    pub(super) fn place(&self, id: u64) -> Option<PartitionKey> {
         self.all.get(&id).map(|transaction| transaction.place)
     }
 

@@ -21,11 +21,11 @@ const INDEX_EVERY_BYTES: usize = 16 << 10;
 
 pub(super) struct Partitions {
     directory: PathBuf,
-    kept: Mutex<Kept>,
+    kept: Mutex<PartitionTable>,
 }
 
 #[derive(Default)]
-struct Kept {
+struct PartitionTable {
     /// By the hash of the topic's name, and the index.
     partitions: BTreeMap<(u64, i32), Partition>,
     tail_bytes: usize,
@@ -78,7 +78,7 @@ impl Partitions {
         Ok(base)
     }
 
-    fn write_tails(&self, kept: &mut Kept) -> Result<()> {
+    fn write_tails(&self, kept: &mut PartitionTable) -> Result<()> {
         for ((topic, index), partition) in &mut kept.partitions {
             let file = match &mut partition.file {
                 Some(file) => file,

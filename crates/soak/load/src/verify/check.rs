@@ -42,7 +42,7 @@ pub enum Anomaly {
 
 /// The result of the check.
 #[derive(Debug, Clone, Default, Serialize)]
-pub struct Verdict {
+pub struct TopicVerification {
     pub acked: u64,
     pub refused: u64,
     pub unknown: u64,
@@ -58,7 +58,7 @@ pub struct Verdict {
     pub examples: Vec<Anomaly>,
 }
 
-impl Verdict {
+impl TopicVerification {
     pub fn is_clean(&self) -> bool {
         self.anomalies.is_empty()
     }
@@ -74,11 +74,11 @@ pub(super) struct Log {
 }
 
 /// Compares `history` with the partitions of its topic.
-pub(super) fn check(history: &History, logs: &[Log]) -> Result<Verdict> {
+pub(super) fn check(history: &History, logs: &[Log]) -> Result<TopicVerification> {
     let mut checker = Checker::new(&Limits::default());
     entries(history, logs).try_for_each(|entry| checker.push(entry))?;
     let found = checker.finish()?;
-    let mut verdict = Verdict {
+    let mut verdict = TopicVerification {
         acked: found.seen.acked,
         refused: found.seen.refused,
         unknown: found.seen.unknown,
@@ -86,7 +86,7 @@ pub(super) fn check(history: &History, logs: &[Log]) -> Result<Verdict> {
         below_log_start: found.seen.pruned,
         records_read: logs.iter().map(|log| log.records.len() as u64).sum(),
         partitions: logs.len(),
-        ..Verdict::default()
+        ..TopicVerification::default()
     };
     for anomaly in found.anomalies {
         let name = match anomaly.kind {
@@ -231,7 +231,11 @@ mod tests {
     }
 
     /// Reads `reads` as (offset, seq) from a log `[log_start, end)` and names the anomalies found.
-    fn verdict(script: &str, (log_start, end): (i64, i64), reads: &[(i64, u64)]) -> Verdict {
+    fn verdict(
+        script: &str,
+        (log_start, end): (i64, i64),
+        reads: &[(i64, u64)],
+    ) -> TopicVerification {
         let records = reads.iter().map(|&(offset, seq)| (offset, Some(value(seq)))).collect();
         super::check(&history(script), &[Log { bounds: log_start..end, records }]).unwrap()
     }

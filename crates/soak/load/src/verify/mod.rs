@@ -7,7 +7,7 @@
 //! ```text
 //!  producer.rs --values--> broker --values--> read.rs
 //!       |                                        |
-//!       +--> history.rs (acked | refused | unknown) --> check.rs --> Verdict
+//!       +--> history.rs (acked | refused | unknown) --> check.rs --> TopicVerification
 //! ```
 //!
 //! A record without an acknowledgement is *unknown*: it may be stored or not, and both are correct.
@@ -19,7 +19,7 @@ mod producer;
 mod read;
 mod value;
 
-pub use check::{Anomaly, Verdict};
+pub use check::{Anomaly, TopicVerification};
 pub use history::{History, Outcome, RunInfo, Sent};
 pub use producer::{VerifyProducer, VerifySettings};
 pub(crate) use producer::{fresh_run, is_refusal};

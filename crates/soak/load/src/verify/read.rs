@@ -11,7 +11,7 @@ use rdkafka::message::Message as _;
 use rdkafka::topic_partition_list::Offset;
 
 use super::check::{Log, check};
-use super::{History, ValueId, Verdict};
+use super::{History, TopicVerification, ValueId};
 use crate::client::Cluster;
 use crate::retry::retried;
 use crate::topic::Topics;
@@ -25,7 +25,7 @@ pub fn read_back(
     topics: &Topics,
     history: &History,
     patience: Duration,
-) -> Result<Verdict> {
+) -> Result<TopicVerification> {
     let mut config = cluster.consumer()?;
     config.set("check.crcs", "true");
     let consumer: BaseConsumer = config.create()?;

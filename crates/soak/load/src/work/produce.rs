@@ -63,7 +63,7 @@ pub(super) fn run(work: &Arc<Work>, produce: &Produce, number: u32) -> Result<()
         work.ending.wait(ASK_AGAIN);
     }
     let began_us = work.clock.now_us();
-    let mut plan = Plan::new(produce, number, clients(produce), partitions, began_us);
+    let mut plan = RecordSchedule::new(produce, number, clients(produce), partitions, began_us);
     let filling = Payloads::new(usize::try_from(produce.value_bytes.most)?, 1);
     let mut source = Source { work, next: plan.next(began_us), plan, filling };
     if produce.library.is_some() {
@@ -104,7 +104,7 @@ pub(super) fn run(work: &Arc<Work>, produce: &Produce, number: u32) -> Result<()
 /// The records of a client, which outlive its producers.
 pub(super) struct Source<'w> {
     work: &'w Work,
-    plan: Plan,
+    plan: RecordSchedule,
     next: Planned,
     pub(super) filling: Payloads,
 }
@@ -211,7 +211,7 @@ fn config(work: &Work, produce: &Produce, number: u32) -> Result<ClientConfig> {
 
 /// The records of a producer and their schedule. Pure.
 #[derive(Debug)]
-struct Plan {
+struct RecordSchedule {
     pace: Pace,
     began_us: u64,
     /// Index of the next record in the schedule, which all producers share.
@@ -228,7 +228,7 @@ struct Plan {
     chance: Chance,
 }
 
-impl Plan {
+impl RecordSchedule {
     fn new(produce: &Produce, number: u32, clients: u32, partitions: i32, began_us: u64) -> Self {
         let pace = match produce.rate {
             0 => Pace::AsFastAsPossible,
@@ -326,7 +326,7 @@ mod tests {
         let given = produce(3, 600);
         let mut due = Vec::new();
         for number in 0..3 {
-            let mut plan = Plan::new(&given, number, 3, 4, 5_000_000);
+            let mut plan = RecordSchedule::new(&given, number, 3, 4, 5_000_000);
             let mut partitions = [0; 4];
             for _ in 0..200 {
                 let next = plan.next(0);
@@ -344,7 +344,7 @@ mod tests {
     #[test]
     fn a_skewed_key_stays_in_its_partition_and_the_first_is_used_most() {
         let given = Produce { skew: Some(1.0), ..produce(1, 0) };
-        let mut plan = Plan::new(&given, 0, 1, 6, 0);
+        let mut plan = RecordSchedule::new(&given, 0, 1, 6, 0);
         let mut partitions = BTreeMap::new();
         let mut first = 0;
         for now_us in 0..10_000 {
@@ -361,7 +361,7 @@ mod tests {
     #[test]
     fn sizes_are_drawn_from_the_least_to_the_most() {
         let given = Produce { value_bytes: Sizes { least: 40, most: 43 }, ..produce(1, 0) };
-        let mut plan = Plan::new(&given, 0, 1, 1, 0);
+        let mut plan = RecordSchedule::new(&given, 0, 1, 1, 0);
         let mut seen = [0; 4];
         for _ in 0..400 {
             seen[usize::try_from(plan.next(0).value_bytes).expect("a size") - 40] += 1;

@@ -27,14 +27,14 @@ pub(super) struct Reader {
     topic: String,
     book: Arc<Book>,
     /// Of each partition that the consumer reads.
-    places: Mutex<BTreeMap<i32, Place>>,
+    places: Mutex<BTreeMap<i32, ReadPosition>>,
     /// A member has made progress only when it has committed.
     is_member: bool,
     lag: Option<Duration>,
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Place {
+struct ReadPosition {
     next: i64,
     /// When the last record before it was made; 0 if none was received.
     made_us: u64,
@@ -101,7 +101,7 @@ impl Reader {
         self.id
     }
 
-    fn places(&self) -> MutexGuard<'_, BTreeMap<i32, Place>> {
+    fn places(&self) -> MutexGuard<'_, BTreeMap<i32, ReadPosition>> {
         self.places.lock().expect("nothing panics with the places in hand")
     }
 
@@ -131,7 +131,7 @@ impl Reader {
     }
 
     pub(super) fn starts(&self, p: i32, o: i64) {
-        self.places().insert(p, Place { next: o, made_us: 0 });
+        self.places().insert(p, ReadPosition { next: o, made_us: 0 });
         let t = self.book.note_in(p, |t| Entry::Starts { t, r: self.id, p, o });
         self.work.tally.begins(p, t);
     }
@@ -234,7 +234,7 @@ impl Reader {
         });
         let age = age(record.made_ms);
         let made_us = t.saturating_sub(micros(age));
-        self.places().insert(p, Place { next: o + 1, made_us });
+        self.places().insert(p, ReadPosition { next: o + 1, made_us });
         self.work.tally.read(p, age, t);
         if !self.is_member {
             self.work.tally.goes_on(CONSUMERS, p, made_us);

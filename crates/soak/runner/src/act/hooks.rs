@@ -20,7 +20,7 @@ use crate::{
 };
 
 /// The admin port of a node, and the login for it.
-type Place = (Endpoint, Credentials);
+type AdminAccess = (Endpoint, Credentials);
 
 /// A fault expires after this time unless it is renewed.
 const EXPIRES: Duration = Duration::from_secs(15);
@@ -112,7 +112,7 @@ pub(super) async fn disks(
 async fn failing(
     act: &mut Act<'_>,
     processes: &mut [tokio::sync::MutexGuard<'_, NodeProcess>],
-    places: &[Place],
+    places: &[AdminAccess],
     wanted: &Value,
 ) -> Result<(), Error> {
     let begun = set(places, wanted).await;
@@ -140,7 +140,7 @@ async fn failing(
 }
 
 /// Sets the faults of a node, or only reads them.
-async fn ask(place: &Place, wanted: Option<&Value>) -> io::Result<String> {
+async fn ask(place: &AdminAccess, wanted: Option<&Value>) -> io::Result<String> {
     const ANSWER_MAX: Duration = Duration::from_secs(10);
     let (at, credentials) = place;
     let method = if wanted.is_some() { Method::POST } else { Method::GET };
@@ -154,7 +154,7 @@ async fn ask(place: &Place, wanted: Option<&Value>) -> io::Result<String> {
     }
 }
 
-async fn set(places: &[Place], wanted: &Value) -> Result<(), Error> {
+async fn set(places: &[AdminAccess], wanted: &Value) -> Result<(), Error> {
     let asked = join_all(places.iter().map(|at| ask(at, Some(wanted)))).await;
     for answer in asked {
         answer.map_err(|why| Error::failed("cannot inject the fault into a node", why))?;
@@ -163,7 +163,7 @@ async fn set(places: &[Place], wanted: &Value) -> Result<(), Error> {
 }
 
 /// Checks that the nodes report the fault, and describes it.
-async fn proof(fault: &Fault, places: &[Place], wanted: &Value) -> Result<String, Error> {
+async fn proof(fault: &Fault, places: &[AdminAccess], wanted: &Value) -> Result<String, Error> {
     // The nodes check their disks periodically.
     sleep(Duration::from_millis(200)).await;
     let failed = |why| Error::failed("cannot read the active faults of a node", why);

@@ -8,7 +8,7 @@ use crate::{error::Error, local::Setup};
 
 /// What `walrusd recover -o json` keeps of each partition.
 #[derive(Deserialize)]
-pub(super) struct Plan {
+pub(super) struct RecoveryPlan {
     pub(super) topics: BTreeMap<String, Vec<RecoveredRange>>,
 }
 
@@ -22,7 +22,7 @@ pub(super) fn cannot(why: impl std::fmt::Display) -> Error {
     Error::failed("cannot recover the cluster", why)
 }
 
-pub(super) fn recover(setup: &Setup) -> Result<Plan, Error> {
+pub(super) fn recover(setup: &Setup) -> Result<RecoveryPlan, Error> {
     let id = setup.id.0.to_string();
     let mut command = setup.command();
     command.args(["recover", "-o", "json", "--node-id", &id, "--confirm", &id]);

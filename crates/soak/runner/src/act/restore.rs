@@ -29,7 +29,7 @@ use crate::{
     admin,
     cluster::Member,
     error::Error,
-    local::{Addresses, Node, Place, Setup, bucket_folder, files},
+    local::{Addresses, Node, NodeEnvironment, Setup, bucket_folder, files},
     log::now_ms,
     node_process::NodeProcess,
     plans, setup,
@@ -180,7 +180,7 @@ fn safe_until_ms(now_ms: u64, status: &BucketStatus) -> u64 {
 /// Kills the nodes, and starts empty ones. If the old ones `stay`, returns how to start them: they
 /// keep their peer ports, and the new ones get their other ports.
 fn replace(
-    place: &mut Place,
+    place: &mut NodeEnvironment,
     nodes: &mut [&mut Node],
     action: u32,
     stay: bool,
@@ -266,7 +266,7 @@ fn count_offsets(kept: &[KeptOffsets<'_>]) -> i64 {
 }
 
 /// Adds to the history which offsets a plan keeps of each topic and partition.
-fn record(place: &Place, kept: &[KeptOffsets<'_>], times: Times) -> Result<(), Error> {
+fn record(place: &NodeEnvironment, kept: &[KeptOffsets<'_>], times: Times) -> Result<(), Error> {
     let mut entries = Vec::new();
     for &KeptOffsets { topic, partition, ref offsets } in kept {
         // An old snapshot may bring back the topic of a witness, whose history is complete.

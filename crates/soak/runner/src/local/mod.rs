@@ -43,7 +43,7 @@ pub struct Needs {
 
 /// What all local nodes of a run share.
 #[derive(Debug)]
-pub struct Place {
+pub struct NodeEnvironment {
     pub folder: PathBuf,
     /// `walrusd`.
     pub program: PathBuf,
@@ -65,7 +65,7 @@ pub struct Place {
     settings: SettingsFiles,
 }
 
-impl Place {
+impl NodeEnvironment {
     /// Creates the directories and writes the nodes' settings file.
     ///
     /// # Errors

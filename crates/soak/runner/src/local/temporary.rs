@@ -8,7 +8,7 @@ use std::{
 use walrus_admin_client::Client;
 use walrus_playbook::spec::Local;
 
-use super::{Needs, Node, Place, Ports};
+use super::{Needs, Node, NodeEnvironment, Ports};
 use crate::{
     error::{Error, Kind},
     programs,
@@ -52,7 +52,7 @@ impl TemporaryNode {
         let local = Local { settings, ..Local::new(1) };
         let program = programs::find("walrusd")?;
         let ports = Ports::usual();
-        let mut place = Place::new(&folder.0, &local, program, ports, Needs::default())?;
+        let mut place = NodeEnvironment::new(&folder.0, &local, program, ports, Needs::default())?;
         let (id, addresses) = place.one_more()?;
         let peers = ["--peers".to_owned(), place.advertised(addresses)];
         let mut node = Node::new(place.setup(id, addresses, peers));

@@ -10,7 +10,7 @@ use std::{
 };
 
 use walrus_playbook::parse::{self, Variables};
-use walrus_sim::playbook::{Limit, Parameters, Plan, ProgressLine, play, search, shrink};
+use walrus_sim::playbook::{Limit, Parameters, ProgressLine, SimulationPlan, play, search, shrink};
 
 /// Time limit for leaving out faults that a failure does not need.
 const SHRINK: Duration = Duration::from_secs(60);
@@ -117,7 +117,7 @@ fn prepared(arguments: &Arguments) -> io::Result<ExitCode> {
             return Ok(ExitCode::from(2));
         }
     };
-    let plan = match Plan::new(&playbook, arguments.leave_out) {
+    let plan = match SimulationPlan::new(&playbook, arguments.leave_out) {
         Ok(plan) => plan,
         Err(refused) => {
             writeln!(errors, "{refused}\n  next: --leave-out simulates the playbook without this")?;
@@ -134,7 +134,7 @@ fn prepared(arguments: &Arguments) -> io::Result<ExitCode> {
 }
 
 /// Simulates one seed and prints all its faults.
-fn once(arguments: &Arguments, plan: &Plan, seed: u64) -> io::Result<ExitCode> {
+fn once(arguments: &Arguments, plan: &SimulationPlan, seed: u64) -> io::Result<ExitCode> {
     let parameters = arguments.parameters(seed);
     let result = play(plan, &parameters, arguments.trace);
     let mut out = io::stdout().lock();
@@ -153,7 +153,7 @@ fn once(arguments: &Arguments, plan: &Plan, seed: u64) -> io::Result<ExitCode> {
 }
 
 /// Simulates one seed after another.
-fn many(arguments: &Arguments, plan: &Plan, first: u64) -> io::Result<ExitCode> {
+fn many(arguments: &Arguments, plan: &SimulationPlan, first: u64) -> io::Result<ExitCode> {
     let threads =
         arguments.threads.unwrap_or_else(|| thread::available_parallelism().map_or(1, usize::from));
     let limit = Limit {

@@ -1,9 +1,9 @@
 //! Simulates a playbook: its load and its faults at their times, hours in seconds, and the same
 //! checker for what clients see.
 //!
-//! [`Plan`] finds out what can be simulated. [`play`] simulates it once, and [`search`] with one
-//! seed after another until a check fails. [`shrink`] then leaves out every fault that the failure
-//! does not need.
+//! [`SimulationPlan`] finds out what can be simulated. [`play`] simulates it once, and [`search`]
+//! with one seed after another until a check fails. [`shrink`] then leaves out every fault that the
+//! failure does not need.
 //!
 //! Each node writes through the real storage engine to a simulated disk (`engine.rs`). Not simulated:
 //! the records in batches, Kafka's protocol, retention, repair of sealed segments, and the wall clock.
@@ -35,7 +35,7 @@ pub(crate) use self::{
     state::{PlaybookEvent, PlaybookState},
 };
 pub use self::{
-    plan::{Plan, Unplayable},
+    plan::{SimulationPlan, Unplayable},
     progress::ProgressLine,
     search::{Found, Limit, Progress, search},
     shrink::{Shrunk, shrink},
@@ -103,18 +103,18 @@ impl Broken {
 
 /// Simulates a plan once. `print` prints every step.
 #[must_use]
-pub fn play(plan: &Plan, parameters: &Parameters, print: bool) -> SimulationResult {
+pub fn play(plan: &SimulationPlan, parameters: &Parameters, print: bool) -> SimulationResult {
     play_with(plan, parameters, if print { Steps::Printed } else { Steps::Ignored })
 }
 
-fn play_with(plan: &Plan, parameters: &Parameters, steps: Steps) -> SimulationResult {
+fn play_with(plan: &SimulationPlan, parameters: &Parameters, steps: Steps) -> SimulationResult {
     finish(World::of_playbook(plan, parameters, steps), parameters.as_clients)
         .expect("there is no stop flag")
 }
 
 /// `None` if `stop` was set before the end.
 fn play_until(
-    plan: &Plan,
+    plan: &SimulationPlan,
     parameters: &Parameters,
     stop: &Arc<AtomicBool>,
 ) -> Option<SimulationResult> {

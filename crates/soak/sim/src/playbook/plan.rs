@@ -15,7 +15,7 @@ const PARTITIONS_MAX: u32 = 64;
 
 /// A playbook that can be simulated.
 #[derive(Debug, Clone)]
-pub struct Plan {
+pub struct SimulationPlan {
     pub(crate) playbook: Playbook,
     pub(crate) nodes: u32,
     pub(crate) racks: Vec<String>,
@@ -36,7 +36,7 @@ impl fmt::Display for Unplayable {
     }
 }
 
-impl Plan {
+impl SimulationPlan {
     /// `leave_out` leaves out what cannot be simulated.
     ///
     /// # Errors

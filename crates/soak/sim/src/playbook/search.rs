@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{Parameters, Plan, SimulationResult, play_until};
+use super::{Parameters, SimulationPlan, SimulationResult, play_until};
 
 /// When a search without a failure ends, whichever comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,7 +50,7 @@ pub struct Found {
 /// # Panics
 /// If a thread cannot be started.
 pub fn search(
-    plan: &Plan,
+    plan: &SimulationPlan,
     first: &Parameters,
     limit: Limit,
     threads: usize,

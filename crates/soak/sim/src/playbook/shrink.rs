@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::{Found, Parameters, Plan, SimulationResult, play, play_with};
+use super::{Found, Parameters, SimulationPlan, SimulationResult, play, play_with};
 use crate::trace::Steps;
 
 /// Without some faults messages arrive at other times. So each list of faults is tried with this
@@ -30,7 +30,7 @@ pub struct Shrunk {
 }
 
 struct Shrinking<'a> {
-    plan: &'a Plan,
+    plan: &'a SimulationPlan,
     kind: String,
     until: Instant,
     tries: u64,
@@ -65,7 +65,7 @@ impl Shrinking<'_> {
 
 /// Leaves out every fault that a failure does not need. Takes at most `time`.
 #[must_use]
-pub fn shrink(plan: &Plan, found: &Found, time: Duration) -> Shrunk {
+pub fn shrink(plan: &SimulationPlan, found: &Found, time: Duration) -> Shrunk {
     let broken = found.result.broken.as_ref();
     let kind = broken.map(super::Broken::kind).unwrap_or_default();
     let at = Duration::from_millis(broken.map_or(0, |broken| broken.at_ms));

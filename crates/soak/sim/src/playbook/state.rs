@@ -13,7 +13,7 @@ use walrus_types::{chance::Chance, internal_topics::GROUPS_TOPIC};
 
 pub use self::fields::Happened;
 pub(crate) use self::{event::PlaybookEvent, fields::PlaybookState};
-use super::{GroupMember, History, Offsets, Parameters, Plan, ms};
+use super::{GroupMember, History, Offsets, Parameters, SimulationPlan, ms};
 use crate::{
     begin,
     client::{Client, Consumer},
@@ -33,7 +33,11 @@ const READERS_MAX: u32 = 3;
 
 impl World {
     /// Creates the world of a playbook.
-    pub(crate) fn of_playbook(plan: &Plan, parameters: &Parameters, steps: Steps) -> Self {
+    pub(crate) fn of_playbook(
+        plan: &SimulationPlan,
+        parameters: &Parameters,
+        steps: Steps,
+    ) -> Self {
         let mut rng = Chance::seeded(parameters.chance.unwrap_or(parameters.seed) ^ 0x706c_6179);
         let timeline = Timeline::new(&plan.playbook, parameters.seed);
         let begun_at = ms(parameters.from);
@@ -124,7 +128,7 @@ impl World {
     }
 }
 
-impl Plan {
+impl SimulationPlan {
     fn topics(&self) -> Vec<FirstTopic> {
         let nodes = usize::try_from(self.nodes).unwrap();
         let offsets = self.consumes().any(|(_, consume)| consume.group.is_some()).then(|| {
@@ -152,7 +156,12 @@ fn parts_of(topics: &[FirstTopic], name: &str) -> std::ops::Range<usize> {
 }
 
 impl PlaybookState {
-    fn producers(&mut self, plan: &Plan, topics: &[FirstTopic], phases: &[Span]) -> Vec<Client> {
+    fn producers(
+        &mut self,
+        plan: &SimulationPlan,
+        topics: &[FirstTopic],
+        phases: &[Span],
+    ) -> Vec<Client> {
         let mut clients = Vec::new();
         for (workload, runs_in, produce) in plan.produces() {
             let named = |phase: &&Span| runs_in.is_empty() || runs_in.contains(&phase.name);
@@ -171,7 +180,7 @@ impl PlaybookState {
         clients
     }
 
-    fn consumers(&mut self, plan: &Plan, topics: &[FirstTopic]) -> Vec<Consumer> {
+    fn consumers(&mut self, plan: &SimulationPlan, topics: &[FirstTopic]) -> Vec<Consumer> {
         let mut consumers = Vec::new();
         let alone = plan.consumes().filter(|(_, consume)| consume.group.is_none());
         for (workload, consume) in alone {
@@ -189,7 +198,7 @@ impl PlaybookState {
         consumers
     }
 
-    fn groups(&mut self, plan: &Plan, topics: &[FirstTopic]) {
+    fn groups(&mut self, plan: &SimulationPlan, topics: &[FirstTopic]) {
         self.offsets.part = topics
             .iter()
             .any(|topic| topic.name == GROUPS_TOPIC)

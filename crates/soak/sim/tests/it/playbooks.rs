@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use walrus_playbook::{parse, spec::Playbook};
-use walrus_sim::playbook::{Parameters, Plan, SimulationResult, play};
+use walrus_sim::playbook::{Parameters, SimulationPlan, SimulationResult, play};
 use walrus_testing::planted_bugs;
 
 /// Faults of most kinds, in three minutes.
@@ -49,8 +49,8 @@ fn read(text: &str) -> Playbook {
         .unwrap_or_else(|mistakes| panic!("{mistakes}"))
 }
 
-fn mixed() -> Plan {
-    Plan::new(&read(MIXED), false).expect("the simulator plays all of it")
+fn mixed() -> SimulationPlan {
+    SimulationPlan::new(&read(MIXED), false).expect("the simulator plays all of it")
 }
 
 fn seed(seed: u64) -> Parameters {
@@ -107,7 +107,7 @@ fn the_loss_of_a_zone_stops_no_partition_for_longer_than_a_failover() {
         let zone = pick(["a", "b", "c"], number);
         let when = format!("{}ms", 8_000 + number % 1_999 * 733 % 1_999);
         let text = ZONES.replace("WHEN", &when).replace("FAULT", &format!("{how}: rack {zone}"));
-        let result = play(&Plan::new(&read(&text), false).unwrap(), &seed(number), false);
+        let result = play(&SimulationPlan::new(&read(&text), false).unwrap(), &seed(number), false);
         held(&result, &seed(number));
         let pause = result.longest_pause_ms;
         let forced = result.counts.forced;
@@ -155,9 +155,9 @@ fn an_unsupported_playbook_step_is_refused_by_name() {
             text += &format!("        - {fault}\n");
         }
         let playbook = read(&text);
-        let refused = Plan::new(&playbook, false).expect_err(expected);
+        let refused = SimulationPlan::new(&playbook, false).expect_err(expected);
         assert_eq!(refused.what, [expected]);
-        assert_eq!(Plan::new(&playbook, true).unwrap().left_out(), [expected]);
+        assert_eq!(SimulationPlan::new(&playbook, true).unwrap().left_out(), [expected]);
     }
 }
 

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Judge, Jump, Position, Record, Sent, Sparse};
 use crate::{
     check::{
-        clients::{Clients, Place},
+        clients::{Clients, PartitionKey},
         cuts::{Cut, Cuts},
         error::EntryError,
         tally::Tally,
@@ -34,7 +34,7 @@ pub(super) struct Taken {
 }
 
 /// The transactions that a cut may have aborted, by partition and number.
-pub(super) type UndecidedTransactions = BTreeMap<(Place, u64), UndecidedTransaction>;
+pub(super) type UndecidedTransactions = BTreeMap<(PartitionKey, u64), UndecidedTransaction>;
 
 #[derive(Debug)]
 pub(super) struct UndecidedTransaction {
@@ -49,7 +49,7 @@ impl Sparse {
     pub(in crate::check) fn note_taken(
         &mut self,
         cuts: &Cuts,
-        place: Place,
+        place: PartitionKey,
         writer: u32,
         span: Span,
         t: u64,
@@ -70,7 +70,7 @@ impl Sparse {
 
     /// The last transaction of each writer before an offset. A writer ends one before it begins the
     /// next, so the markers of all others are before that offset too.
-    fn last_transactions(&self, place: Place, before: u64) -> Vec<Begun> {
+    fn last_transactions(&self, place: PartitionKey, before: u64) -> Vec<Begun> {
         let mut last: BTreeMap<u32, Begun> = BTreeMap::new();
         for (&(_, offset), record) in self.log.range((place, 0)..(place, before)) {
             let Some(id) = self.about(record).transaction else { continue };
@@ -89,7 +89,7 @@ pub(super) fn undecided(
     transactions: &Transactions,
     cuts: &Cuts,
 ) -> UndecidedTransactions {
-    let places: BTreeSet<Place> = sparse.log.keys().map(|(place, _)| *place).collect();
+    let places: BTreeSet<PartitionKey> = sparse.log.keys().map(|(place, _)| *place).collect();
     let mut undecided = UndecidedTransactions::new();
     for place in places {
         for cut in cuts.of(place) {

@@ -14,7 +14,7 @@ use walrus_metadata::Metadata;
 use walrus_types::{NodeId, batch::crc32c};
 
 use crate::{
-    census::{Found, Mark, Place},
+    census::{BatchLocation, Found, Mark},
     clients::Record,
     faults::segment_file,
     scenario::{
@@ -79,7 +79,7 @@ pub(super) struct Model {
     /// No replica is left with a batch that compaction had emptied. Its offsets have to be given up.
     has_lost_empty_batch: bool,
     /// Batches that look intact, but that Walrus cannot be expected to use.
-    void: BTreeSet<Place>,
+    void: BTreeSet<BatchLocation>,
     /// The times in which a node may have written to a file that was deleted.
     leaks: Vec<Range<Duration>>,
 }
@@ -281,7 +281,7 @@ fn partitions_of(mark: &Mark, blow: &Blow<'_>) -> Vec<Option<i32>> {
 
 /// Whether the last usable copy of a batch without records is gone.
 fn takes_empty_batch(blow: &Blow<'_>) -> bool {
-    let is_left = |before: &Place| {
+    let is_left = |before: &BatchLocation| {
         blow.after.iter().any(|Found { place, .. }| {
             let is_other_replica = blow.topic.replicas > 1 && place.has_same_batch(before);
             place == before || (is_other_replica && !is_surplus(place, blow.metadata))
@@ -291,7 +291,7 @@ fn takes_empty_batch(blow: &Blow<'_>) -> bool {
 }
 
 /// The copies in the log of a running node that it will release, because it takes them for written.
-fn released_unawares(blow: &Blow<'_>) -> Vec<Place> {
+fn released_unawares(blow: &Blow<'_>) -> Vec<BatchLocation> {
     let is_own = |found: &&Found| found.place.node == Some(blow.node);
     let mut written = BTreeSet::new();
     for found in blow.before.iter().filter(is_own).filter(|found| !found.place.is_in_log()) {
@@ -309,7 +309,7 @@ fn released_unawares(blow: &Blow<'_>) -> Vec<Place> {
 
 /// The copies in the log of a node that has given their sealed segment to other nodes, and has
 /// already deleted its file.
-fn left_in_logs(blow: &Blow<'_>) -> Vec<Place> {
+fn left_in_logs(blow: &Blow<'_>) -> Vec<BatchLocation> {
     let mut holders: BTreeMap<Mark, BTreeSet<NodeId>> = BTreeMap::new();
     for Found { place, marks } in &blow.before {
         for node in holders_of_sealed(place, blow.metadata) {
@@ -332,7 +332,7 @@ fn left_in_logs(blow: &Blow<'_>) -> Vec<Place> {
 }
 
 /// The nodes that store the sealed segment in this file; none if it is another file.
-fn holders_of_sealed(place: &Place, metadata: &Metadata) -> Vec<NodeId> {
+fn holders_of_sealed(place: &BatchLocation, metadata: &Metadata) -> Vec<NodeId> {
     for (partition, chain) in metadata.partitions() {
         for (key, sealed) in chain.sealed() {
             if place.path.ends_with(segment_file(key.of(partition), "log")) {
@@ -344,7 +344,7 @@ fn holders_of_sealed(place: &Place, metadata: &Metadata) -> Vec<NodeId> {
 }
 
 /// Whether the node may delete this file, because the metadata has its records elsewhere.
-fn is_surplus(place: &Place, metadata: &Metadata) -> bool {
+fn is_surplus(place: &BatchLocation, metadata: &Metadata) -> bool {
     let Some(node) = place.node else { return false };
     if place.is_in_log() || place.is_in_quarantine() {
         return false;

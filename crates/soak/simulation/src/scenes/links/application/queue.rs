@@ -40,7 +40,7 @@ pub(super) struct Queue {
 }
 
 /// The partition and the offset of a record.
-type Place = (i32, i64);
+type PartitionOffset = (i32, i64);
 
 impl Queue {
     pub(super) async fn create(site: &Site) -> Result<Self, Failure> {
@@ -100,12 +100,13 @@ impl Queue {
         };
         site.until(&format!("has let {GROUP} finish {ends:?}"), attempt).await?;
 
-        let broken = |what: &str, (partition, offset): &Place| {
+        let broken = |what: &str, (partition, offset): &PartitionOffset| {
             let record = format!("offset {offset} of {}/{partition}", topic.name);
             Rule::History.broken(format!("at {}, {GROUP} {what}: {record}", site.name))
         };
-        let is_undone =
-            |(partition, offset): &&Place| Some(offset) >= self.finished_at_old_site.get(partition);
+        let is_undone = |(partition, offset): &&PartitionOffset| {
+            Some(offset) >= self.finished_at_old_site.get(partition)
+        };
         if let Some(place) = due.difference(&delivered).find(is_undone) {
             return Err(broken("skips a record", place));
         }
@@ -139,7 +140,7 @@ async fn accept(
     site: &Site,
     topic: &Topic,
     ends: &Offsets,
-    delivered: &mut BTreeSet<Place>,
+    delivered: &mut BTreeSet<PartitionOffset>,
 ) -> Result<Offsets, Error> {
     let mut worker = Worker::join(&site.cluster.kafka(), GROUP, &topic.name).await?;
     let mut reached = Offsets::new();
