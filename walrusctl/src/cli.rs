@@ -73,7 +73,7 @@ pub use self::{
     restart::{Impact, Restart},
     schema::{Schema, SchemaFile, SchemaImport, Versioned},
     security::{Acl, Login, Role, RoleOrNone, Token, User, Who},
-    segment::{Place, Rollover, Segment},
+    segment::{PartitionSelector, Rollover, Segment},
     shell::Shell,
     timeline::{FollowRecords, Timeline, Trace},
     tls::{Invite, Issue, Tls},

@@ -11,8 +11,8 @@ use walrus_types::{OperationId, PartitionIndex};
 use super::invocation::Invocation;
 use crate::{
     cli::{
-        Acl, Command, Config, Consent, Node, Op, Place, Playbook, Quota, QuotaOf, Raft, Segment,
-        SettingOf, Topic, Who,
+        Acl, Command, Config, Consent, Node, Op, PartitionSelector, Playbook, Quota, QuotaOf, Raft,
+        Segment, SettingOf, Topic, Who,
     },
     cmd::{edit, rollover},
 };
@@ -123,7 +123,8 @@ fn acl_edits(verb: &Acl) -> Option<Vec<Edit>> {
 }
 
 fn operation(command: &Command) -> Option<Wanted> {
-    let one = |place: &Place| Some((place.topic.clone(), PartitionIndex(place.partition?)));
+    let one =
+        |place: &PartitionSelector| Some((place.topic.clone(), PartitionIndex(place.partition?)));
     Some(match command {
         Command::Rollover(args) => rollover::request(args),
         Command::Node { verb: Node::Drain { change, leaders_only: false } } => {

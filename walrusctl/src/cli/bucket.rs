@@ -10,7 +10,7 @@ use super::{
     consume::Start,
     kafka::topic,
     order::Consent,
-    segment::Place,
+    segment::PartitionSelector,
 };
 use crate::pace::duration;
 
@@ -129,7 +129,7 @@ Example:
     Skip {
         /// Partition, like orders/0
         #[arg(value_name = "TOPIC/PARTITION")]
-        partition: Place,
+        partition: PartitionSelector,
         /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,

@@ -7,7 +7,7 @@ use super::{
     action::{Action, Permission, WayBack},
     kafka::{self, Bootstrap},
     order::Consent,
-    segment::Place,
+    segment::PartitionSelector,
 };
 
 /// `walrusctl group`.
@@ -68,7 +68,7 @@ Examples:
         to: Position,
         /// Only this topic or partition; may be repeated [default: all with a committed offset]
         #[arg(long = "topic", value_name = "TOPIC[/PARTITION]")]
-        places: Vec<Place>,
+        places: Vec<PartitionSelector>,
         /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,
@@ -87,7 +87,7 @@ Example:
         group: String,
         /// The partition
         #[arg(value_name = "TOPIC/PARTITION")]
-        place: Place,
+        place: PartitionSelector,
         /// The records, as group get lists them
         #[arg(value_name = "OFFSET", required = true)]
         offsets: Vec<i64>,
@@ -195,7 +195,7 @@ pub struct DeleteOffsets {
     pub group: String,
     /// Topic or partition; may be repeated
     #[arg(long = "topic", value_name = "TOPIC[/PARTITION]", required = true)]
-    pub places: Vec<Place>,
+    pub places: Vec<PartitionSelector>,
     #[command(flatten)]
     pub consent: Consent,
     #[command(flatten)]

@@ -18,7 +18,7 @@ use crate::pace::Rate;
 pub struct Rollover {
     /// Topics or single partitions
     #[arg(value_name = "TOPIC[/PARTITION]")]
-    pub partitions: Vec<Place>,
+    pub partitions: Vec<PartitionSelector>,
     /// All partitions that this node leads
     #[arg(long, value_name = "NODE")]
     pub node: Option<NodeId>,
@@ -44,7 +44,7 @@ Examples:
     Chain {
         /// Partition, like orders/0
         #[arg(value_name = "TOPIC/PARTITION")]
-        partition: Place,
+        partition: PartitionSelector,
         /// Maximum number of segments to show; the newest are shown
         #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..=1000))]
         limit: u16,
@@ -61,7 +61,7 @@ Example:
     MoveLeader {
         /// Partition, like orders/0
         #[arg(value_name = "TOPIC/PARTITION")]
-        partition: Place,
+        partition: PartitionSelector,
         /// Node ID of the new leader, like 1 or n1
         #[arg(value_name = "NODE")]
         to: NodeId,
@@ -95,7 +95,7 @@ Examples:
     Unpin {
         /// Topics or single partitions
         #[arg(value_name = "TOPIC[/PARTITION]", required_unless_present = "all")]
-        partitions: Vec<Place>,
+        partitions: Vec<PartitionSelector>,
         /// All pinned partitions
         #[arg(long, conflicts_with = "partitions")]
         all: bool,
@@ -124,7 +124,7 @@ Examples:
     UnsafeSeal {
         /// Partition, like orders/0
         #[arg(value_name = "TOPIC/PARTITION", required_unless_present = "node")]
-        partition: Option<Place>,
+        partition: Option<PartitionSelector>,
         /// All partitions that wait for this lost node
         #[arg(long, value_name = "NODE", conflicts_with = "partition")]
         node: Option<NodeId>,
@@ -155,7 +155,7 @@ Examples:
     GiveUp {
         /// Partition, like orders/0
         #[arg(value_name = "TOPIC/PARTITION")]
-        partition: Place,
+        partition: PartitionSelector,
         /// Repeat the partition to skip the confirmation prompt
         #[arg(long, value_name = "TOPIC/PARTITION", add = InForm::Hidden)]
         confirm: Option<String>,
@@ -167,14 +167,14 @@ Examples:
 
 /// A topic, or one partition of it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Place {
+pub struct PartitionSelector {
     /// The topic's name.
     pub topic: String,
     /// The partition, if one was named.
     pub partition: Option<i32>,
 }
 
-impl FromStr for Place {
+impl FromStr for PartitionSelector {
     type Err = String;
 
     fn from_str(given: &str) -> Result<Self, String> {
@@ -203,11 +203,11 @@ mod tests {
     #[test]
     fn a_place_is_a_topic_or_one_of_its_partitions() {
         for (given, expected) in [("a", ("a", None)), ("a.b-c_1/12", ("a.b-c_1", Some(12)))] {
-            let place: Place = given.parse().unwrap();
+            let place: PartitionSelector = given.parse().unwrap();
             assert_eq!((place.topic.as_str(), place.partition), expected);
         }
         for given in ["", "/1", "a/", "a/-1", "a/x", "a b", "a/1/2", "ä"] {
-            assert!(given.parse::<Place>().is_err(), "{given:?}");
+            assert!(given.parse::<PartitionSelector>().is_err(), "{given:?}");
         }
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::{ArgGroup, builder::NonEmptyStringValueParser};
 use walrus_types::{TimestampMs, units::past_flag};
 
-use super::{kafka::Bootstrap, segment::Place};
+use super::{kafka::Bootstrap, segment::PartitionSelector};
 use crate::pace::duration;
 
 /// Show what has happened to a group, a client, a topic, a node or the cluster
@@ -54,7 +54,7 @@ Examples:
 pub struct FollowRecords {
     /// The topic, or one of its partitions
     #[arg(value_name = "TOPIC[/PARTITION]")]
-    pub place: Place,
+    pub place: PartitionSelector,
     /// The records with this key
     #[arg(long, value_name = "KEY", group = "wanted")]
     pub key: Option<String>,

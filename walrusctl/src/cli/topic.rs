@@ -8,7 +8,7 @@ use super::{
     group::Position,
     kafka::{Bootstrap, topic},
     order::Consent,
-    segment::Place,
+    segment::PartitionSelector,
 };
 
 /// `walrusctl topic`.
@@ -55,7 +55,7 @@ Example:
     Keys {
         /// The partition
         #[arg(value_name = "TOPIC/PARTITION")]
-        place: Place,
+        place: PartitionSelector,
         /// Address of the client port.
         #[command(flatten)]
         bootstrap: Bootstrap,
@@ -176,7 +176,7 @@ Examples:
     DeleteRecords {
         /// The topic, or one of its partitions
         #[arg(value_name = "TOPIC[/PARTITION]")]
-        place: Place,
+        place: PartitionSelector,
         /// The first record that stays: an offset, a time like 2026-01-31T08:00:00Z, 7d for seven days ago, or end
         #[arg(long, value_name = "POSITION")]
         before: Position,
@@ -201,7 +201,7 @@ Example:
     Empty {
         /// Topic, or one of its partitions
         #[arg(value_name = "TOPIC[/PARTITION]")]
-        place: Place,
+        place: PartitionSelector,
         /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,

@@ -5,7 +5,7 @@ use clap::Subcommand;
 use super::{
     action::{Action, Permission, WayBack},
     order::Consent,
-    segment::Place,
+    segment::PartitionSelector,
 };
 
 /// `walrusctl txn`.
@@ -51,7 +51,7 @@ Examples:
         id: Option<String>,
         /// Abort the transactions that hang in this topic or partition
         #[arg(long, value_name = "TOPIC[/PARTITION]")]
-        hanging: Option<Place>,
+        hanging: Option<PartitionSelector>,
         /// Confirmation, dry run and reason.
         #[command(flatten)]
         consent: Consent,

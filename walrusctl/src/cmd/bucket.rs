@@ -19,7 +19,7 @@ use walrus_types::{PartitionIndex, time::Utc};
 
 use super::drill;
 use crate::{
-    cli::{Bucket, Consent, FromBucket, Place, Restore},
+    cli::{Bucket, Consent, FromBucket, PartitionSelector, Restore},
     consent::{Prompt, Proposal, Recheck, show_unchanged},
     failure::Failure,
     journal::Journal,
@@ -73,7 +73,7 @@ pub(super) async fn run(verb: Bucket, client: &Client, console: &Console) -> Res
 /// What the last line of `bucket status` says.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-enum Verdict {
+enum UploadState {
     NoBucket,
     ReadOnly,
     /// Records are missing in the bucket, or it is not known whether they are.
@@ -81,7 +81,7 @@ enum Verdict {
     AllUploaded,
 }
 
-impl Verdict {
+impl UploadState {
     fn of(status: &BucketStatus) -> Self {
         if status.url.is_none() {
             Self::NoBucket
@@ -98,7 +98,7 @@ impl Verdict {
 /// The API has no verdict, because one response may be too old for it.
 #[derive(Debug, Serialize)]
 struct StatusDocument {
-    verdict: Verdict,
+    verdict: UploadState,
     #[serde(flatten)]
     status: BucketStatus,
 }
@@ -111,12 +111,12 @@ impl Kind for StatusDocument {
 /// sentence must come from reports that the nodes have made after this command began.
 async fn show_status(client: &Client, console: &Console) -> Result<(), Failure> {
     let mut status: BucketStatus = client.get("/v1/bucket").await?;
-    if Verdict::of(&status) == Verdict::AllUploaded {
+    if UploadState::of(&status) == UploadState::AllUploaded {
         console.note("waiting: a few seconds, until the nodes have reported their newest records");
         tokio::time::sleep(STATUS_AGE_MAX).await;
         status = client.get("/v1/bucket").await?;
     }
-    let document = StatusDocument { verdict: Verdict::of(&status), status };
+    let document = StatusDocument { verdict: UploadState::of(&status), status };
     console.show(&document, |document| status_text(&document.status))
 }
 
@@ -237,7 +237,7 @@ async fn replace(
 async fn skip(
     client: &Client,
     console: &Console,
-    place: &Place,
+    place: &PartitionSelector,
     consent: &Consent,
 ) -> Result<(), Failure> {
     let (topic, partition) = super::segment::one(place, "bucket skip")?;
@@ -520,13 +520,13 @@ mod tests {
         let silent = NodeBucket { node: NodeId(3), view: None };
         let waiting = Amount { segments: 1, bytes: 9 };
         for (status, expected) in [
-            (BucketStatus::default(), Verdict::NoBucket),
-            (BucketStatus { source: Some("other".into()), ..with_bucket() }, Verdict::ReadOnly),
-            (BucketStatus { nodes: vec![silent], ..with_bucket() }, Verdict::Incomplete),
-            (BucketStatus { waiting, ..with_bucket() }, Verdict::Incomplete),
-            (with_bucket(), Verdict::AllUploaded),
+            (BucketStatus::default(), UploadState::NoBucket),
+            (BucketStatus { source: Some("other".into()), ..with_bucket() }, UploadState::ReadOnly),
+            (BucketStatus { nodes: vec![silent], ..with_bucket() }, UploadState::Incomplete),
+            (BucketStatus { waiting, ..with_bucket() }, UploadState::Incomplete),
+            (with_bucket(), UploadState::AllUploaded),
         ] {
-            assert_eq!(Verdict::of(&status), expected, "{status:?}");
+            assert_eq!(UploadState::of(&status), expected, "{status:?}");
         }
     }
 

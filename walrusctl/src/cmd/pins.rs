@@ -12,7 +12,7 @@ use walrus_types::PartitionIndex;
 
 use super::edit;
 use crate::{
-    cli::{Consent, Place},
+    cli::{Consent, PartitionSelector},
     failure::Failure,
     out::{Console, Flush, Table, list},
 };
@@ -30,16 +30,16 @@ pub(super) async fn show(
 pub(super) async fn release(
     client: &Client,
     console: &Console,
-    mut places: Vec<Place>,
+    mut places: Vec<PartitionSelector>,
     consent: &Consent,
 ) -> Result<(), Failure> {
     if places.is_empty() {
         let all = pinned(client, None).await?.items.into_iter();
         let topics: BTreeSet<String> = all.map(|partition| partition.topic).collect();
-        places.extend(topics.into_iter().map(|topic| Place { topic, partition: None }));
+        places.extend(topics.into_iter().map(|topic| PartitionSelector { topic, partition: None }));
     }
     let mut edits = Vec::new();
-    for Place { topic, partition } in places {
+    for PartitionSelector { topic, partition } in places {
         let partitions = partition.map(PartitionIndex).into_iter().collect();
         edits.push(Edit::Unpin { topic, partitions });
     }

@@ -6,7 +6,7 @@ use walrus_types::PartitionIndex;
 
 use super::operation::Asked;
 use crate::{
-    cli::{Place, Rollover},
+    cli::{PartitionSelector, Rollover},
     failure::Failure,
     out::Console,
 };
@@ -26,9 +26,8 @@ pub(super) async fn run(
 /// What the controller is asked to plan.
 pub(crate) fn request(args: &Rollover) -> Wanted {
     let partitions = args.partitions.clone();
-    let place = |Place { topic, partition }: Place| plan::TopicOrPartition {
-        topic,
-        partition: partition.map(PartitionIndex),
+    let place = |PartitionSelector { topic, partition }: PartitionSelector| {
+        plan::TopicOrPartition { topic, partition: partition.map(PartitionIndex) }
     };
     let which = match args.node {
         Some(node) => Which::LedBy(node),

@@ -7,7 +7,7 @@ use walrus_admin_client::Client;
 use super::addresses::addresses;
 use super::why;
 use crate::{
-    cli::Place,
+    cli::PartitionSelector,
     failure::{Exit, Failure},
     out::{Console, Flush, Table, bytes, list},
 };
@@ -16,8 +16,8 @@ use crate::{
 ///
 /// # Errors
 /// The argument names a whole topic.
-pub(super) fn one<'a>(place: &'a Place, verb: &str) -> Result<(&'a str, i32), Failure> {
-    let Place { topic, partition } = place;
+pub(super) fn one<'a>(place: &'a PartitionSelector, verb: &str) -> Result<(&'a str, i32), Failure> {
+    let PartitionSelector { topic, partition } = place;
     partition.map(|partition| (topic.as_str(), partition)).ok_or_else(|| {
         let why = format!("{topic} is a whole topic, and this command takes one partition");
         Failure::new(Exit::Usage, "no partition", why).next(format!("walrusctl {verb} {topic}/0"))
@@ -31,7 +31,7 @@ pub(super) fn one<'a>(place: &'a Place, verb: &str) -> Result<(&'a str, i32), Fa
 pub(super) async fn chain(
     client: &Client,
     console: &Console,
-    place: &Place,
+    place: &PartitionSelector,
     limit: u16,
 ) -> Result<(), Failure> {
     let (topic, partition) = one(place, "segment chain")?;

@@ -12,7 +12,7 @@ use walrus_admin_api::{
 use walrus_admin_client::Client;
 
 use crate::{
-    cli::{Consent, Place, Txn},
+    cli::{Consent, PartitionSelector, Txn},
     consent::{Proposal, Recheck, show_unchanged},
     failure::{Exit, Failure},
     journal::Journal,
@@ -90,7 +90,7 @@ async fn abort(
 async fn abort_hanging(
     client: &Client,
     console: &Console,
-    place: &Place,
+    place: &PartitionSelector,
     consent: &Consent,
 ) -> Result<(), Failure> {
     let mut list = TransactionList { items: Vec::new(), ..list(client, console, false).await? };

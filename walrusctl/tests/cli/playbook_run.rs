@@ -21,9 +21,9 @@ use walrus_types::chance::Chance;
 use crate::tool::walrusctl;
 
 /// A folder for runs, whose leftovers are apart from those of other tests.
-struct Place(TempDir);
+struct RunDirectory(TempDir);
 
-impl Place {
+impl RunDirectory {
     fn new() -> Result<Self> {
         Ok(Self(tempfile::tempdir()?))
     }
@@ -106,7 +106,7 @@ fn step(at: u64, fault: &Value, on: &Value, lasts: u64) -> Value {
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_run_that_acknowledges_nothing_stops_and_says_why() -> Result<()> {
-    let place = Place::new()?;
+    let place = RunDirectory::new()?;
     let mut book = playbook(&local(1), 120_000, &json!([]));
     book["topics"][0]["config"] = json!({ "max.message.bytes": "10" });
     ensure!(place.run(&book, "one", &[])?.status != 0);
@@ -121,7 +121,7 @@ fn a_run_that_acknowledges_nothing_stops_and_says_why() -> Result<()> {
 
 #[test]
 fn what_a_cluster_cannot_do_is_refused_by_name_before_anything_begins() -> Result<()> {
-    let place = Place::new()?;
+    let place = RunDirectory::new()?;
     let existing = json!({ "existing": { "commands": {} } });
     let all = json!("all");
     let steps = json!([
@@ -144,7 +144,7 @@ fn what_a_cluster_cannot_do_is_refused_by_name_before_anything_begins() -> Resul
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn a_run_that_is_interrupted_at_any_moment_leaves_nothing() -> Result<()> {
-    let place = Place::new()?;
+    let place = RunDirectory::new()?;
     let seed = std::process::id().into();
     let mut chance = Chance::seeded(seed);
     let steps = json!([
@@ -174,7 +174,7 @@ fn a_run_that_is_interrupted_at_any_moment_leaves_nothing() -> Result<()> {
 #[test]
 #[ignore = "has faults: .ci/run runs it"]
 fn a_node_that_a_killed_runner_has_paused_goes_on() -> Result<()> {
-    let place = Place::new()?;
+    let place = RunDirectory::new()?;
     let node = Node::start(&place.0.path().join("apart"), NodeSettings::default())?;
     let pid = node.pid()?;
     let does = |signal: &str| format!("kill -{signal} {pid}");
@@ -223,7 +223,7 @@ rounds:
 expect: {progress: 2m, EXPECT}
 ";
 
-fn run_rounds(place: &Place, shown: &str, expect: &str) -> Result<(Outcome, Value)> {
+fn run_rounds(place: &RunDirectory, shown: &str, expect: &str) -> Result<(Outcome, Value)> {
     let text = ROUNDS.replace("SHOWN", shown).replace("EXPECT", expect);
     fs::write(place.0.path().join("rounds.yaml"), text)?;
     let run = process::run(&mut place.command("rounds.yaml", "rounds", &["-o", "json"])?)?;
@@ -254,7 +254,7 @@ mod timing {
     #[test]
     #[ignore = "takes seconds: .ci/run runs it"]
     fn a_run_with_a_fault_ends_in_a_verdict_and_leaves_its_report() -> Result<()> {
-        let place = Place::new()?;
+        let place = RunDirectory::new()?;
         let steps = json!([step(1_000, &json!({ "kind": "kill" }), &json!({ "nodes": [1] }), 500)]);
         let run = place.run(&playbook(&local(1), 6_000, &steps), "one", &["-o", "json"])?;
         let verdict = run.json()?;
@@ -270,7 +270,7 @@ mod timing {
     #[test]
     #[ignore = "takes seconds: .ci/run runs it"]
     fn a_round_with_transactions_compaction_and_logins_passes_and_reaches_its_pair() -> Result<()> {
-        let (run, result) = run_rounds(&Place::new()?, "acknowledgements of dying", "")?;
+        let (run, result) = run_rounds(&RunDirectory::new()?, "acknowledgements of dying", "")?;
         assert_eq!(run.status, 0, "{result:#}");
         assert_eq!(result["pairs"], json!([{ "feature": "all", "event": "kill", "reached": 1 }]));
         assert!(result["seen"]["transactions"].as_u64() > Some(0), "{result:#}");
@@ -281,7 +281,7 @@ mod timing {
     #[test]
     #[ignore = "takes seconds: .ci/run runs it"]
     fn a_streams_group_reads_records_with_schema_ids_across_a_fault() -> Result<()> {
-        let place = Place::new()?;
+        let place = RunDirectory::new()?;
         fs::write(place.0.path().join("p.yaml"), SCHEMAS_AND_STREAMS)?;
         let verdict =
             process::run(&mut place.command("p.yaml", "one", &["-o", "json"])?)?.json()?;
@@ -297,7 +297,7 @@ mod timing {
     #[ignore = "takes seconds: .ci/run runs it"]
     fn a_failing_round_prints_its_playbook_and_a_pair_without_evidence_is_not_proven() -> Result<()>
     {
-        let place = Place::new()?;
+        let place = RunDirectory::new()?;
         // No node recovers in a millisecond, and a single one has no followers.
         let (run, result) = run_rounds(&place, "reads from followers of late", "recovery: 1ms")?;
         assert_eq!(run.status, 1, "{result:#}");

@@ -17,7 +17,7 @@ use super::{
     next_records,
 };
 use crate::{
-    cli::{Bootstrap, Consent, Place, Position},
+    cli::{Bootstrap, Consent, PartitionSelector, Position},
     cmd::{kafka, schema},
     consent::{Proposal, Recheck, outdated, show_unchanged},
     failure::{Exit, Failure},
@@ -35,7 +35,7 @@ pub(in crate::cmd) async fn reset(
     group: &str,
     bootstrap: &Bootstrap,
     to: Position,
-    places: &[Place],
+    places: &[PartitionSelector],
     consent: &Consent,
 ) -> Result<(), Failure> {
     check_members(client, group, bootstrap).await?;
@@ -241,7 +241,7 @@ async fn check_again(
 pub(in crate::cmd) async fn chosen(
     kafka: &walrus_kafka_client::Client,
     committed: &[GroupOffset],
-    places: &[Place],
+    places: &[PartitionSelector],
 ) -> Result<BTreeMap<String, BTreeSet<i32>>, Failure> {
     let mut chosen = BTreeMap::<String, BTreeSet<i32>>::new();
     if places.is_empty() {
@@ -249,7 +249,7 @@ pub(in crate::cmd) async fn chosen(
             chosen.entry(topic.clone()).or_default().insert(*partition);
         }
     }
-    for Place { topic, partition } in places {
+    for PartitionSelector { topic, partition } in places {
         let known =
             kafka.topic(topic).await?.partitions.into_iter().map(|partition| partition.index);
         let mut known: BTreeSet<i32> = known.collect();

@@ -6,7 +6,7 @@ use walrus_admin_client::Client;
 use walrus_kafka_client::{GroupOffset, ResponseError};
 
 use crate::{
-    cli::{DeleteOffsets, Place},
+    cli::{DeleteOffsets, PartitionSelector},
     cmd::kafka,
     consent::{Proposal, Recheck},
     failure::{Exit, Failure},
@@ -98,11 +98,11 @@ pub(crate) async fn run(
     console.show(&plan, |_| format!("deleted {amount} of group {}\n", printable(group)))
 }
 
-fn is_in(offset: &GroupOffset, place: &Place) -> bool {
+fn is_in(offset: &GroupOffset, place: &PartitionSelector) -> bool {
     offset.topic == place.topic && place.partition.is_none_or(|index| index == offset.partition)
 }
 
-fn name(place: &Place) -> String {
+fn name(place: &PartitionSelector) -> String {
     match place.partition {
         Some(index) => format!("{}/{index}", place.topic),
         None => place.topic.clone(),

@@ -5,7 +5,7 @@ use walrus_admin_client::Client;
 use walrus_types::{Offset, PartitionIndex};
 
 use crate::{
-    cli::{Consent, Place},
+    cli::{Consent, PartitionSelector},
     consent::{Prompt, Proposal},
     failure::{Exit, Failure},
     journal::Journal,
@@ -17,7 +17,7 @@ pub(in crate::cmd) async fn release(
     client: &Client,
     console: &Console,
     group: &str,
-    Place { topic, partition }: Place,
+    PartitionSelector { topic, partition }: PartitionSelector,
     offsets: Vec<i64>,
     consent: &Consent,
 ) -> Result<(), Failure> {

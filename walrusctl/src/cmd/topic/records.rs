@@ -13,7 +13,7 @@ use walrus_types::{Offset, PartitionIndex};
 
 use super::show::{self, Change};
 use crate::{
-    cli::{Bootstrap, Consent, Place, Position},
+    cli::{Bootstrap, Consent, PartitionSelector, Position},
     cmd::{edit, group::chosen, kafka::connect},
     consent::{Proposal, Recheck},
     failure::{Exit, Failure},
@@ -41,7 +41,7 @@ struct Deletion {
 pub(super) async fn delete(
     (client, bootstrap): (&Client, &Bootstrap),
     console: &Console,
-    place: Place,
+    place: PartitionSelector,
     position: Position,
     consent: &Consent,
 ) -> Result<(), Failure> {
@@ -80,7 +80,11 @@ pub(super) async fn delete(
 }
 
 /// Finds the new log start offsets.
-async fn plan(kafka: &Kafka, place: Place, position: Position) -> Result<Deletion, Failure> {
+async fn plan(
+    kafka: &Kafka,
+    place: PartitionSelector,
+    position: Position,
+) -> Result<Deletion, Failure> {
     let usage = |why: &str| Failure::new(Exit::Usage, "nothing was deleted", why);
     let topic = place.topic.clone();
     let found = kafka.topic(&topic).await?;
