@@ -15,7 +15,7 @@ use std::{
 use ratatui::{Terminal, TerminalOptions, Viewport, layout::Rect};
 use walrus_recording::Recorder;
 use walrus_tui::{
-    app::{App, Message, Place},
+    app::{App, Location, Message},
     runtime::Terse,
     screen::Screen,
     source::{
@@ -68,7 +68,7 @@ struct Bench {
 impl Bench {
     fn new((columns, rows): (u16, u16), partitions: usize, screen: Screen) -> io::Result<Self> {
         let mut app = App::new(Theme { colors: Colors::True, ascii: false });
-        app.places = vec![Place::Screen(screen)];
+        app.places = vec![Location::Screen(screen)];
         let sent = Sent::default();
         let terminal = terminal((columns, rows), &sent)?;
         let simulated = Simulated::new(7, Size { nodes: 3, partitions });

@@ -8,7 +8,7 @@ use crate::screen::Screen;
 
 /// A screen in the navigation path.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Place {
+pub enum Location {
     /// A screen of the whole cluster.
     Screen(Screen),
     /// The segments of a partition.
@@ -55,7 +55,7 @@ impl Subject {
     }
 }
 
-impl Place {
+impl Location {
     /// The tabs of a topic, each with its title.
     #[must_use]
     pub fn topic_tabs(topic: &str) -> [(&'static str, Self); 6] {
@@ -156,15 +156,15 @@ impl Place {
 /// A place, and what is selected there.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Link {
-    pub place: Place,
+    pub place: Location,
     /// The name of the row to select.
     pub row: Option<String>,
     /// On the records screen: the search.
     pub find: Option<String>,
 }
 
-impl From<Place> for Link {
-    fn from(place: Place) -> Self {
+impl From<Location> for Link {
+    fn from(place: Location) -> Self {
         Self { place, row: None, find: None }
     }
 }
@@ -173,18 +173,20 @@ impl Link {
     /// A row of the list on a screen.
     #[must_use]
     pub fn row(screen: Screen, name: impl Into<String>) -> Self {
-        Self { row: Some(name.into()), ..Place::Screen(screen).into() }
+        Self { row: Some(name.into()), ..Location::Screen(screen).into() }
     }
 
     /// Where an object is shown.
     #[must_use]
     pub fn to(kind: ObjectKind, name: &str) -> Self {
         match (kind, partition(name)) {
-            (ObjectKind::Topic, _) => Place::Topic(name.to_owned()).into(),
-            (ObjectKind::Group, _) => Place::Group(name.to_owned()).into(),
+            (ObjectKind::Topic, _) => Location::Topic(name.to_owned()).into(),
+            (ObjectKind::Group, _) => Location::Group(name.to_owned()).into(),
             (ObjectKind::Node, _) => Self::row(Screen::Nodes, name),
-            (ObjectKind::Partition, Some(name)) => Place::Partition(name).into(),
-            (ObjectKind::Partition | ObjectKind::Client, _) => Place::Why(kind.named(name)).into(),
+            (ObjectKind::Partition, Some(name)) => Location::Partition(name).into(),
+            (ObjectKind::Partition | ObjectKind::Client, _) => {
+                Location::Why(kind.named(name)).into()
+            }
         }
     }
 
@@ -192,7 +194,7 @@ impl Link {
     #[must_use]
     pub fn record(of: PartitionName, offset: i64) -> Self {
         let row = Some(format!("{}/{offset}", of.partition));
-        Self { place: Place::Records(of), row, find: Some(format!("@{offset}")) }
+        Self { place: Location::Records(of), row, find: Some(format!("@{offset}")) }
     }
 }
 

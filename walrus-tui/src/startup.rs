@@ -7,7 +7,7 @@ use walrus_admin_client::context::{
 };
 
 use crate::{
-    app::{App, Place, Target},
+    app::{App, Location, Target},
     args::{Args, ColorsArg, Output, View},
     input::keymap::{Keymap, KeysError},
     place,
@@ -105,21 +105,21 @@ pub fn app(view: &View, config: &Config) -> Result<App, StartupError> {
         (Some(given), _) => {
             let name = place::partition(given);
             let name = name.ok_or_else(|| StartupError::NotAPartition(given.clone()))?;
-            app.places = vec![Place::Screen(Screen::Topics), Place::Partition(name)];
+            app.places = vec![Location::Screen(Screen::Topics), Location::Partition(name)];
         }
         (None, Some(group)) => {
-            app.places = vec![Place::Screen(Screen::Groups), Place::Group(group.clone())];
+            app.places = vec![Location::Screen(Screen::Groups), Location::Group(group.clone())];
         }
         (None, None) if view.of.is_some() => {
             let place = match view.screen {
-                Screen::Timeline => Place::timeline(view.of.clone()),
-                Screen::Instances => Place::instances(view.of.clone()),
+                Screen::Timeline => Location::timeline(view.of.clone()),
+                Screen::Instances => Location::instances(view.of.clone()),
                 _ => return Err(StartupError::NoScreenOfObject),
             };
-            app.places = vec![Place::Screen(place.screen()), place];
+            app.places = vec![Location::Screen(place.screen()), place];
             app.places.dedup();
         }
-        (None, None) => app.places = vec![Place::Screen(view.screen)],
+        (None, None) => app.places = vec![Location::Screen(view.screen)],
     }
     Ok(app)
 }

@@ -10,7 +10,7 @@ use crate::{
     draft::Editable,
     input::keymap::Action,
     model::unread::Part,
-    place::Place,
+    place::Location,
     screen::{Screen, TABS, Tab},
     source::Detail,
 };
@@ -77,9 +77,9 @@ impl ClusterKind {
 
     /// The name of a place in the header.
     #[must_use]
-    pub fn title(self, place: &Place) -> String {
+    pub fn title(self, place: &Location) -> String {
         match place {
-            Place::Screen(screen) => self.screen_title(*screen).to_owned(),
+            Location::Screen(screen) => self.screen_title(*screen).to_owned(),
             _ => place.title(),
         }
     }
@@ -102,13 +102,13 @@ impl ClusterKind {
     }
 
     #[must_use]
-    pub fn shows(self, place: &Place) -> bool {
+    pub fn shows(self, place: &Location) -> bool {
         self.why_hidden(place).is_none()
     }
 
     /// Why a place cannot be filled.
     #[must_use]
-    pub fn why_hidden(self, place: &Place) -> Option<String> {
+    pub fn why_hidden(self, place: &Location) -> Option<String> {
         if !self.is_kafka() {
             return None;
         }
@@ -117,11 +117,13 @@ impl ClusterKind {
             _ if screen == Screen::Schemas && self.lacks_registry() => {
                 return Some(NO_REGISTRY.to_owned());
             }
-            Place::Instances(_) => "client instances".to_owned(),
-            Place::Followed(_) => "the way of a record".to_owned(),
-            Place::Trace(_) => "traces".to_owned(),
-            Place::Moment(_) => "long charts".to_owned(),
-            Place::Why(object) | Place::Timeline(object) if object.kind == ObjectKind::Client => {
+            Location::Instances(_) => "client instances".to_owned(),
+            Location::Followed(_) => "the way of a record".to_owned(),
+            Location::Trace(_) => "traces".to_owned(),
+            Location::Moment(_) => "long charts".to_owned(),
+            Location::Why(object) | Location::Timeline(object)
+                if object.kind == ObjectKind::Client =>
+            {
                 "facts about clients".to_owned()
             }
             _ if KAFKA_TABS.iter().any(|tab| tab.screens.contains(&screen)) => return None,
@@ -132,8 +134,8 @@ impl ClusterKind {
 
     /// The tabs of a topic, each with its title.
     #[must_use]
-    pub fn topic_tabs(self, topic: &str) -> Vec<(&'static str, Place)> {
-        Place::topic_tabs(topic).into_iter().filter(|(_, place)| self.shows(place)).collect()
+    pub fn topic_tabs(self, topic: &str) -> Vec<(&'static str, Location)> {
+        Location::topic_tabs(topic).into_iter().filter(|(_, place)| self.shows(place)).collect()
     }
 
     /// Why a key does nothing.
@@ -141,7 +143,7 @@ impl ClusterKind {
     pub fn why_no_key(self, action: Action) -> Option<String> {
         let what = match action {
             _ if !self.is_kafka() => return None,
-            Action::Go(screen) => return self.why_hidden(&Place::Screen(screen)),
+            Action::Go(screen) => return self.why_hidden(&Location::Screen(screen)),
             Action::Instances => "client instances",
             Action::Trace => "traces",
             Action::Range | Action::Moment => "long charts",
@@ -264,7 +266,7 @@ impl App {
     }
 
     /// Says in the footer why a place cannot be opened, and returns whether it has done so.
-    pub(super) fn refuses(&mut self, place: &Place) -> bool {
+    pub(super) fn refuses(&mut self, place: &Location) -> bool {
         let Some(why) = self.kind().why_hidden(place) else { return false };
         self.tell(why);
         true

@@ -3,7 +3,7 @@
 use crossterm::event::{KeyEvent, KeyModifiers};
 
 use super::{
-    App, Effect, Place,
+    App, Effect, Location,
     dialog::{ChangeRequest, ChangeResponse, Dialog, DialogResult, Job, Origin},
     menu::MenuItem,
 };
@@ -31,7 +31,7 @@ impl App {
 
     /// Plans to undo the selected entry of the journal, and on other screens the last change.
     pub(super) fn undo_chosen(&mut self) -> Vec<Effect> {
-        let is_journal = *self.place() == Place::Screen(Screen::Events);
+        let is_journal = *self.place() == Location::Screen(Screen::Events);
         let entry = self.chosen_entry().filter(|_| is_journal);
         if is_journal && entry.is_none() {
             self.tell("this line cannot be undone; select a single change of a value".to_owned());

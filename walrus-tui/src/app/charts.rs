@@ -4,7 +4,7 @@ use walrus_admin_api::finding::{Object, ObjectKind};
 use walrus_charts::{Charts, Range, Subject};
 use walrus_types::TimestampMs;
 
-use super::{App, Effect, Place, lists::RowOf};
+use super::{App, Effect, Location, lists::RowOf};
 use crate::{
     input::keymap::Action,
     model::Fetched,
@@ -53,16 +53,19 @@ impl App {
     #[must_use]
     pub fn chart_subject(&self) -> Option<Subject> {
         match (self.place(), self.chosen_row()) {
-            (Place::Screen(Screen::Overview), _) => Some(Subject::Cluster),
-            (Place::Screen(Screen::Nodes), Some(RowOf::Node(node))) => Some(Subject::Node(*node)),
-            (Place::Partitions(name), _)
-            | (Place::Screen(Screen::Topics), Some(RowOf::Topic(name))) => {
+            (Location::Screen(Screen::Overview), _) => Some(Subject::Cluster),
+            (Location::Screen(Screen::Nodes), Some(RowOf::Node(node))) => {
+                Some(Subject::Node(*node))
+            }
+            (Location::Partitions(name), _)
+            | (Location::Screen(Screen::Topics), Some(RowOf::Topic(name))) => {
                 Some(Subject::Topic(name.clone()))
             }
-            (Place::Group(name), _) | (Place::Screen(Screen::Groups), Some(RowOf::Group(name))) => {
+            (Location::Group(name), _)
+            | (Location::Screen(Screen::Groups), Some(RowOf::Group(name))) => {
                 Some(Subject::Group(name.clone()))
             }
-            (Place::Moment(moment), _) => subject_of(moment.of.as_ref()),
+            (Location::Moment(moment), _) => subject_of(moment.of.as_ref()),
             _ => None,
         }
     }
@@ -74,7 +77,9 @@ impl App {
         if !self.kind().has_key(Action::Range) {
             return None;
         }
-        let (None, Place::Moment(moment)) = (self.range, self.place()) else { return self.range };
+        let (None, Location::Moment(moment)) = (self.range, self.place()) else {
+            return self.range;
+        };
         let now = self.wall_now().unwrap_or(moment.at);
         let reaching = Range::ALL.into_iter().find(|range| range.start(now) < moment.at);
         Some(reaching.unwrap_or(Range::Week))
@@ -103,7 +108,7 @@ impl App {
         }
         let shown = RANGES.iter().position(|range| *range == self.shown_range()).unwrap_or(0);
         self.range = RANGES[(shown + 1) % RANGES.len()];
-        if let (None, Place::Moment(_)) = (self.range, self.place()) {
+        if let (None, Location::Moment(_)) = (self.range, self.place()) {
             self.range = Some(Range::Hour);
         }
         self.tell(format!("charts: {}", range_title(self.range)));
@@ -128,13 +133,13 @@ impl App {
             return Vec::new();
         }
         self.live();
-        self.places.pop_if(|place| matches!(place, Place::Moment(_)));
-        vec![self.open_place(Place::Moment(moment))]
+        self.places.pop_if(|place| matches!(place, Location::Moment(_)));
+        vec![self.open_place(Location::Moment(moment))]
     }
 
     /// Moves the open moment by one step of its charts. `None` on other screens.
     pub(super) fn move_moment(&mut self, way: Direction) -> Option<Vec<Effect>> {
-        let Place::Moment(moment) = self.place() else { return None };
+        let Location::Moment(moment) = self.place() else { return None };
         let moved = Moment { at: self.beside_moment(moment, way), of: moment.of.clone() };
         Some(self.open_moment(moved))
     }

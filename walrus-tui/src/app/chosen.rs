@@ -3,7 +3,7 @@
 use walrus_admin_api::finding::{Finding, Object, ObjectKind, RecordAt};
 
 use super::{
-    App, Place,
+    App, Location,
     lists::{self, Listing, RowOf},
 };
 use crate::{
@@ -25,7 +25,7 @@ impl App {
 
     /// On the overview, the selection goes through the findings and then through the topics.
     fn chosen_stream(&self) -> Option<Object> {
-        if *self.place() != Place::Screen(Screen::Overview) {
+        if *self.place() != Location::Screen(Screen::Overview) {
             return None;
         }
         let at = self.link.checked_sub(verdict(&self.model, self.now).facts.len())?;
@@ -37,25 +37,27 @@ impl App {
         let at = self.chosen_index();
         let defined = self.model.defined();
         Some(match self.place() {
-            Place::Screen(Screen::Acls) => {
+            Location::Screen(Screen::Acls) => {
                 let rule = at.and_then(|at| defined?.acls.iter().nth(at));
                 Editable::Acls(rule.map(|rule| rule.principal.clone()))
             }
-            Place::Screen(Screen::Settings) => {
+            Location::Screen(Screen::Settings) => {
                 let setting =
                     at.and_then(|at| self.model.settings.as_ref()?.known()?.items.get(at));
                 let dynamic = setting.filter(|setting| setting.is_dynamic);
                 Editable::Settings(dynamic.map(|setting| setting.key.clone()))
             }
-            Place::Screen(Screen::Schemas) => {
+            Location::Screen(Screen::Schemas) => {
                 Editable::Subject(defined?.schemas.keys().nth(at?)?.clone())
             }
-            Place::Versions(subject) => Editable::Subject(subject.name.clone()),
-            Place::Screen(Screen::Quotas) => Editable::Quotas,
-            Place::Screen(Screen::Timeline) | Place::Timeline(_) | Place::Moment(_) => return None,
-            Place::Screen(Screen::Security) => Editable::Users,
-            Place::Screen(Screen::Links) => Editable::Links,
-            Place::Screen(Screen::Rejections) => Editable::Acls(None),
+            Location::Versions(subject) => Editable::Subject(subject.name.clone()),
+            Location::Screen(Screen::Quotas) => Editable::Quotas,
+            Location::Screen(Screen::Timeline) | Location::Timeline(_) | Location::Moment(_) => {
+                return None;
+            }
+            Location::Screen(Screen::Security) => Editable::Users,
+            Location::Screen(Screen::Links) => Editable::Links,
+            Location::Screen(Screen::Rejections) => Editable::Acls(None),
             _ => {
                 let Object { kind, name } = self.chosen_object()?;
                 match kind {
@@ -71,11 +73,11 @@ impl App {
 
     pub(super) fn chosen_finding(&self) -> Option<Finding> {
         match (self.place(), self.chosen_row()) {
-            (Place::Screen(Screen::Overview), _) => {
+            (Location::Screen(Screen::Overview), _) => {
                 verdict(&self.model, self.now).facts.get(self.link)?.finding.clone()
             }
-            (Place::Why(_), _) => Some(self.model.why.as_ref()?.known()?.cause.clone()),
-            (Place::Group(_), _) => self.model.group.as_ref()?.known()?.group.cause.clone(),
+            (Location::Why(_), _) => Some(self.model.why.as_ref()?.known()?.cause.clone()),
+            (Location::Group(_), _) => self.model.group.as_ref()?.known()?.group.cause.clone(),
             (_, Some(RowOf::Group(name))) => {
                 let groups = &self.model.group_list()?.items;
                 groups.iter().find(|group| group.group == *name)?.cause.clone()
@@ -87,7 +89,7 @@ impl App {
     #[must_use]
     pub fn chosen_partition(&self) -> Option<PartitionName> {
         match (self.place(), self.chosen_row()) {
-            (Place::Partition(name) | Place::Records(name), _)
+            (Location::Partition(name) | Location::Records(name), _)
             | (_, Some(RowOf::Partition(name) | RowOf::Deletions(_, _, Some(name)))) => {
                 Some(name.clone())
             }
@@ -95,7 +97,7 @@ impl App {
                 let partition = self.model.topic_entry(topic)?.partitions.get(self.link)?.partition;
                 Some(PartitionName { topic: topic.clone(), partition })
             }
-            (Place::Group(_), _) => {
+            (Location::Group(_), _) => {
                 let lag = self.model.group.as_ref()?.known()?.items.get(self.link)?;
                 Some(PartitionName { topic: lag.topic.clone(), partition: lag.partition })
             }
@@ -115,20 +117,20 @@ impl App {
             return Some(topic);
         }
         Some(match (self.place(), self.chosen_row()) {
-            (Place::Group(name), _) | (_, Some(RowOf::Group(name))) => {
+            (Location::Group(name), _) | (_, Some(RowOf::Group(name))) => {
                 ObjectKind::Group.named(name)
             }
-            (Place::Topic(name), _) if self.past.is_none() => ObjectKind::Topic.named(name),
-            (Place::Configs(name), _) => ObjectKind::Topic.named(name),
-            (Place::Timeline(object), _) => object.clone(),
-            (Place::Moment(moment), _) => moment.of.clone()?,
-            (Place::Screen(Screen::Timeline), _) => self.chosen_line()?.objects.first()?.clone(),
-            (Place::Instances(_) | Place::Screen(Screen::Instances), _) => {
+            (Location::Topic(name), _) if self.past.is_none() => ObjectKind::Topic.named(name),
+            (Location::Configs(name), _) => ObjectKind::Topic.named(name),
+            (Location::Timeline(object), _) => object.clone(),
+            (Location::Moment(moment), _) => moment.of.clone()?,
+            (Location::Screen(Screen::Timeline), _) => self.chosen_line()?.objects.first()?.clone(),
+            (Location::Instances(_) | Location::Screen(Screen::Instances), _) => {
                 ObjectKind::Client.named(&self.chosen_instance()?.client_id)
             }
             (_, Some(RowOf::Topic(name))) => ObjectKind::Topic.named(name),
-            (Place::Impact(node), _) | (_, Some(RowOf::Node(node))) => Object::node(*node),
-            (Place::Screen(Screen::Rejections), _) => {
+            (Location::Impact(node), _) | (_, Some(RowOf::Node(node))) => Object::node(*node),
+            (Location::Screen(Screen::Rejections), _) => {
                 let ledger = self.model.rejections.as_ref()?.known()?;
                 ledger.items.get(self.chosen_index()?)?.caller.as_ref()?.object()
             }
@@ -152,7 +154,7 @@ impl App {
     }
 
     fn next_record_of_chosen_partition(&self) -> Option<RecordAt> {
-        if !matches!(self.place(), Place::Group(_)) {
+        if !matches!(self.place(), Location::Group(_)) {
             return None;
         }
         let lag = self.model.group.as_ref()?.known()?.items.get(self.link)?;

@@ -14,7 +14,7 @@ use super::{menu::MenuItem, old_spellings, usage};
 use crate::{
     draft::Editable,
     model::{Model, PartitionName},
-    place::{Link, Place, partition},
+    place::{Link, Location, partition},
     screen::Screen,
     source::{RecordName, TraceName},
     words,
@@ -50,7 +50,7 @@ pub fn goal(model: &Model, contexts: &[String], typed: &str) -> Option<Goal> {
     // Advice names commands with their program, and people paste them.
     let typed = typed.trim();
     let typed = typed.strip_prefix("walrusctl ").unwrap_or(typed);
-    let open = |place: Place| Some(Goal::Open(place.into()));
+    let open = |place: Location| Some(Goal::Open(place.into()));
     match typed {
         "q" | "quit" => return Some(Goal::Quit),
         "rw" => return Some(Goal::Unlock),
@@ -62,13 +62,13 @@ pub fn goal(model: &Model, contexts: &[String], typed: &str) -> Option<Goal> {
         return known.map(|name| Goal::Context(name.clone()));
     }
     if let Some((kind, name)) = typed.strip_prefix("why ").and_then(|rest| rest.split_once(' ')) {
-        return open(Place::Why(kind.parse::<ObjectKind>().ok()?.named(name)));
+        return open(Location::Why(kind.parse::<ObjectKind>().ok()?.named(name)));
     }
     if let Some(place) = story(typed) {
         return open(place);
     }
     if let Some(node) = typed.strip_prefix("impact ") {
-        return open(Place::Impact(node.trim().parse().ok()?));
+        return open(Location::Impact(node.trim().parse().ok()?));
     }
     if let Some(file) = typed.strip_prefix("bundle ") {
         return Some(Goal::Bundle(crate::words::value(file.trim_start())?.into()));
@@ -80,26 +80,26 @@ pub fn goal(model: &Model, contexts: &[String], typed: &str) -> Option<Goal> {
         return Some(Goal::Do(item));
     }
     if let Ok(screen) = Screen::from_str(typed, true) {
-        return open(Place::Screen(screen));
+        return open(Location::Screen(screen));
     }
     if let Some(name) = partition(typed)
         && model.seen().is_some_and(|snapshot| crate::model::find(snapshot, &name).is_some())
     {
-        return open(Place::Partition(name));
+        return open(Location::Partition(name));
     }
     let topics = model.seen().map(|snapshot| snapshot.topics.as_slice()).unwrap_or_default();
     if topics.iter().any(|topic| topic.topic == typed) {
-        return open(Place::Topic(typed.to_owned()));
+        return open(Location::Topic(typed.to_owned()));
     }
     let groups = model.group_list().map(|list| list.items.as_slice()).unwrap_or_default();
     if groups.iter().any(|group| group.group == typed) {
-        return open(Place::Group(typed.to_owned()));
+        return open(Location::Group(typed.to_owned()));
     }
     place_of_command(model, typed).map(Goal::Open).or_else(|| change(model, typed).map(Goal::Do))
 }
 
 /// Parses the commands that show what has happened.
-fn story(typed: &str) -> Option<Place> {
+fn story(typed: &str) -> Option<Location> {
     let (verb, rest) = typed.split_once(' ')?;
     let rest = rest.trim_start();
     let object = || -> Option<Object> {
@@ -107,16 +107,16 @@ fn story(typed: &str) -> Option<Place> {
         Some(kind.parse::<ObjectKind>().ok()?.named(name))
     };
     Some(match verb {
-        "timeline" => Place::Timeline(object()?),
-        "instances" => Place::instances(Some(object()?)),
-        "trace" => Place::Trace(TraceName::of(rest)),
+        "timeline" => Location::Timeline(object()?),
+        "instances" => Location::instances(Some(object()?)),
+        "trace" => Location::Trace(TraceName::of(rest)),
         "follow" => {
             let (name, offset) = rest.split_once(' ')?;
             let PartitionName { topic, partition } = partition(name)?;
             let offset =
                 offset.trim().trim_start_matches('@').parse().ok().filter(|at| *at >= 0)?;
             let place = RecordPlace { partition, offset: Offset(offset), producer_id: None };
-            Place::Followed(RecordName { topic, place })
+            Location::Followed(RecordName { topic, place })
         }
         _ => return None,
     })
@@ -149,10 +149,10 @@ fn place_of_command(model: &Model, typed: &str) -> Option<Link> {
     };
     Some(match words[..] {
         ["health" | "status" | "why"] | ["cluster", "health"] => {
-            Place::Screen(Screen::Overview).into()
+            Location::Screen(Screen::Overview).into()
         }
-        ["client", "rejections"] => Place::Screen(Screen::Rejections).into(),
-        [noun, "list" | "status"] => Place::Screen(screen(noun)?).into(),
+        ["client", "rejections"] => Location::Screen(Screen::Rejections).into(),
+        [noun, "list" | "status"] => Location::Screen(screen(noun)?).into(),
         ["consume", name] | ["segment", "chain", name] => {
             let kind = if name.contains('/') { ObjectKind::Partition } else { ObjectKind::Topic };
             Link::to(kind, name)
@@ -161,8 +161,8 @@ fn place_of_command(model: &Model, typed: &str) -> Option<Link> {
             Ok(kind) => Link::to(kind, name),
             Err(_) => Link::row(screen(noun)?, name),
         },
-        ["why", name] => Place::Why(object_named(model, name)?).into(),
-        ["timeline", name] => Place::Timeline(object_named(model, name)?).into(),
+        ["why", name] => Location::Why(object_named(model, name)?).into(),
+        ["timeline", name] => Location::Timeline(object_named(model, name)?).into(),
         _ => return None,
     })
 }
@@ -210,15 +210,18 @@ mod tests {
         model.snapshot(Arc::new(snapshot), UptimeMs(0));
         let orders = PartitionName { topic: "orders".into(), partition: PartitionIndex(3) };
         for (typed, expected) in [
-            ("raft", Some(Goal::Open(Place::Screen(Screen::Raft).into()))),
-            (" GC ", Some(Goal::Open(Place::Screen(Screen::Gc).into()))),
+            ("raft", Some(Goal::Open(Location::Screen(Screen::Raft).into()))),
+            (" GC ", Some(Goal::Open(Location::Screen(Screen::Gc).into()))),
             ("q", Some(Goal::Quit)),
-            ("orders", Some(Goal::Open(Place::Topic("orders".into()).into()))),
-            ("orders/3", Some(Goal::Open(Place::Partition(orders).into()))),
+            ("orders", Some(Goal::Open(Location::Topic("orders".into()).into()))),
+            ("orders/3", Some(Goal::Open(Location::Partition(orders).into()))),
             ("orders/99", None),
-            ("group list", Some(Goal::Open(Place::Screen(Screen::Groups).into()))),
-            ("walrusctl group get g", Some(Goal::Open(Place::Group("g".into()).into()))),
-            ("why orders", Some(Goal::Open(Place::Why(ObjectKind::Topic.named("orders")).into()))),
+            ("group list", Some(Goal::Open(Location::Screen(Screen::Groups).into()))),
+            ("walrusctl group get g", Some(Goal::Open(Location::Group("g".into()).into()))),
+            (
+                "why orders",
+                Some(Goal::Open(Location::Why(ObjectKind::Topic.named("orders")).into())),
+            ),
             ("walrusctl node drain 2", Some(Goal::Do(MenuItem::plan("node drain", &["2"])))),
             ("", None),
             ("rw", Some(Goal::Unlock)),

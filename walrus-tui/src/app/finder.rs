@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     model::Fetched,
-    place::{Link, Place},
+    place::{Link, Location},
     screen::Screen,
 };
 
@@ -134,7 +134,7 @@ impl App {
         }
         let mut search = Search { typed: typed.trim_end().to_lowercase(), found: Vec::new() };
         for screen in Screen::value_variants() {
-            let place = Place::Screen(*screen);
+            let place = Location::Screen(*screen);
             if cluster.shows(&place) {
                 let title = cluster.title(&place).to_lowercase();
                 search

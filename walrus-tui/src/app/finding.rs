@@ -6,7 +6,7 @@ use walrus_admin_api::finding::{Object, ObjectKind, RecordAt};
 use walrus_types::TimestampMs;
 
 use super::{
-    App, Effect, Place, Typing,
+    App, Effect, Location, Typing,
     records::{BYTES_MAX, RECORDS_MAX, Records, Scope},
 };
 use crate::{
@@ -62,7 +62,7 @@ impl App {
     }
 
     /// The records that a key opens, or why there are none.
-    fn readable(&self) -> Result<Place, String> {
+    fn readable(&self) -> Result<Location, String> {
         if let Some(why) = self.why_no_records() {
             if self.is_replay() {
                 return Err(why);
@@ -71,13 +71,13 @@ impl App {
             return Err(format!("{why}: {live} returns to it"));
         }
         if let Some(RecordAt { topic, partition, .. }) = self.next_record() {
-            return Ok(Place::Records(PartitionName { topic, partition }));
+            return Ok(Location::Records(PartitionName { topic, partition }));
         }
         if let Some(name) = self.chosen_partition() {
-            return Ok(Place::Records(name));
+            return Ok(Location::Records(name));
         }
         if let Some(Object { kind: ObjectKind::Topic, name }) = self.chosen_object() {
-            return Ok(Place::Topic(name));
+            return Ok(Location::Topic(name));
         }
         let topics = self.keys.key_of(Action::Go(Screen::Topics));
         Err(format!("select a topic first: {topics} lists them"))

@@ -2,7 +2,7 @@
 
 use walrus_admin_api::finding::ObjectKind;
 
-use super::{App, Place, lists::Listing, menu::MenuItem, records::Scope};
+use super::{App, Location, lists::Listing, menu::MenuItem, records::Scope};
 use crate::{input::keymap::Action, screen::Screen};
 
 /// An action, with what it does here.
@@ -88,9 +88,9 @@ impl App {
         if edit.is_some_and(|edit| self.kind().adapt(edit).is_ok()) {
             hints.push((Action::Edit, "edit"));
         }
-        if self.chosen_object().is_some() && !matches!(self.place(), Place::Why(_)) {
+        if self.chosen_object().is_some() && !matches!(self.place(), Location::Why(_)) {
             hints.push((Action::Why, "why"));
-            if !matches!(self.place(), Place::Configs(_)) {
+            if !matches!(self.place(), Location::Configs(_)) {
                 hints.push((Action::Open, "open"));
             }
         }
@@ -121,13 +121,13 @@ impl App {
     fn story_hints(&self) -> Vec<Hint> {
         let Some(subject) = self.subject() else { return Vec::new() };
         let mut hints = Vec::new();
-        if !matches!(self.place(), Place::Timeline(_)) {
+        if !matches!(self.place(), Location::Timeline(_)) {
             hints.push((Action::Timeline, "timeline"));
         }
         if subject.kind != ObjectKind::Node && self.instances().is_none() {
             hints.push((Action::Instances, "instances"));
         }
-        if subject.kind == ObjectKind::Client && !matches!(self.place(), Place::Trace(_)) {
+        if subject.kind == ObjectKind::Client && !matches!(self.place(), Location::Trace(_)) {
             hints.push((Action::Trace, "trace"));
         }
         hints
@@ -136,25 +136,27 @@ impl App {
     fn own_hints(&self) -> &'static [Hint] {
         match self.place() {
             _ if self.next_record().is_some() => &[(Action::Records, "its next record")],
-            Place::Screen(Screen::Topics) | Place::Partitions(_) => {
+            Location::Screen(Screen::Topics) | Location::Partitions(_) => {
                 &[(Action::Records, "records"), (Action::Find, "search")]
             }
-            Place::Screen(Screen::Leases | Screen::Segments) | Place::Partition(_) => {
+            Location::Screen(Screen::Leases | Screen::Segments) | Location::Partition(_) => {
                 &[(Action::Records, "records")]
             }
-            Place::Moment(_) => {
+            Location::Moment(_) => {
                 &[(Action::PreviousScreen, "earlier"), (Action::NextScreen, "later")]
             }
-            Place::Screen(Screen::Schemas) => &[(Action::Open, "versions")],
-            Place::Versions(_) => {
+            Location::Screen(Screen::Schemas) => &[(Action::Open, "versions")],
+            Location::Versions(_) => {
                 &[(Action::Open, "compare others with this"), (Action::PageDown, "scroll the text")]
             }
-            Place::Trace(_) => &[(Action::Refresh, "trace again")],
-            Place::Screen(Screen::Nodes) => &[(Action::Impact, "safe to stop?")],
-            Place::Screen(Screen::Events) => {
+            Location::Trace(_) => &[(Action::Refresh, "trace again")],
+            Location::Screen(Screen::Nodes) => &[(Action::Impact, "safe to stop?")],
+            Location::Screen(Screen::Events) => {
                 &[(Action::Undo, "undo"), (Action::Internal, "fold on/off")]
             }
-            Place::Screen(Screen::Overview | Screen::Operations) => &[(Action::Bundle, "bundle")],
+            Location::Screen(Screen::Overview | Screen::Operations) => {
+                &[(Action::Bundle, "bundle")]
+            }
             _ => &[],
         }
     }

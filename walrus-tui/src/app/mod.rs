@@ -54,7 +54,7 @@ pub use self::{
     message::{Effect, Message},
     typing::Typing,
 };
-pub use crate::place::Place;
+pub use crate::place::Location;
 use crate::{
     format::payload::Format,
     input::{
@@ -135,7 +135,7 @@ pub struct App {
     pub now: UptimeMs,
     pub theme: Theme,
     /// The navigation path, with the current screen last. Never empty.
-    pub places: Vec<Place>,
+    pub places: Vec<Location>,
     pub lists: Lists,
     /// The selected row on a screen without a [`lists::Listing`].
     pub link: usize,
@@ -190,7 +190,7 @@ impl App {
             model: Model::default(),
             now: UptimeMs(0),
             theme,
-            places: vec![Place::Screen(Screen::Overview)],
+            places: vec![Location::Screen(Screen::Overview)],
             lists: Lists::default(),
             link: 0,
             records: None,
@@ -355,7 +355,7 @@ impl App {
         self.records = None;
         self.covered_records = None;
         self.now = self.clock;
-        self.places = vec![Place::Screen(Screen::Overview)];
+        self.places = vec![Location::Screen(Screen::Overview)];
         self.lists = Lists::default();
         self.link = 0;
     }
@@ -411,7 +411,7 @@ impl App {
             Action::Sort => self.next_order(),
             Action::Reverse => self.reorder(|listed, _| listed.reversed = !listed.reversed),
             Action::Why => return self.explain(),
-            Action::Timeline => return self.open_new(Place::timeline(self.subject())),
+            Action::Timeline => return self.open_new(Location::timeline(self.subject())),
             Action::Instances => return self.open_new(self.instances_place()),
             Action::Trace => return self.trace(),
             Action::Range => self.next_range(),
@@ -427,7 +427,7 @@ impl App {
             | Action::Slower
             | Action::Faster
             | Action::Live => self.act_on_time(action),
-            Action::Time if !matches!(self.place(), Place::Records(_)) => {
+            Action::Time if !matches!(self.place(), Location::Records(_)) => {
                 self.typing = Some(Typing::Time(String::new()));
             }
             Action::Time => self.act_on_time(action),
@@ -458,7 +458,7 @@ impl App {
     }
 
     fn act_on_time(&mut self, action: Action) {
-        if let Place::Records(_) = self.place() {
+        if let Location::Records(_) = self.place() {
             let back = self.keys.key_of(Action::Back);
             return self
                 .tell(format!("records have no history; leave this screen with {back} first"));

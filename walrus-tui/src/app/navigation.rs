@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     model::{Fetched, flow, verdict::verdict},
-    place::{Link, Place},
+    place::{Link, Location},
     screen::Screen,
     source::{DataRequest, Detail, tape::Direction},
 };
@@ -32,7 +32,7 @@ impl App {
     /// # Panics
     /// Never: the path is not empty.
     #[must_use]
-    pub fn place(&self) -> &Place {
+    pub fn place(&self) -> &Location {
         self.places.last().expect("the path is never empty")
     }
 
@@ -46,8 +46,8 @@ impl App {
     #[must_use]
     pub fn listing(&self) -> Option<Listing> {
         match self.place() {
-            Place::Screen(screen) => Listing::of(*screen),
-            Place::Configs(_) => Some(Listing::Configs),
+            Location::Screen(screen) => Listing::of(*screen),
+            Location::Configs(_) => Some(Listing::Configs),
             _ => None,
         }
     }
@@ -77,49 +77,51 @@ impl App {
     fn main_detail(&self) -> Option<Detail> {
         match self.place() {
             // Leaving the records returns to the partition.
-            Place::Partition(name) | Place::Records(name) => Some(Detail::Chain(name.clone())),
-            Place::Group(name) => Some(Detail::Group(name.clone())),
-            Place::Topic(name) | Place::Partitions(name) | Place::Configs(name) => {
+            Location::Partition(name) | Location::Records(name) => {
+                Some(Detail::Chain(name.clone()))
+            }
+            Location::Group(name) => Some(Detail::Group(name.clone())),
+            Location::Topic(name) | Location::Partitions(name) | Location::Configs(name) => {
                 Some(Detail::Topic(name.clone()))
             }
-            Place::Versions(_) => Some(Detail::Definition),
-            Place::Why(object) => Some(Detail::Why(object.clone())),
-            Place::Impact(node) => Some(Detail::Impact(*node)),
-            Place::Timeline(object) => Some(Detail::Timeline(Some(object.clone()))),
-            Place::Instances(object) => Some(Detail::Instances(Some(object.clone()))),
-            Place::Followed(record) => Some(Detail::Followed(record.clone())),
-            Place::Trace(name) => Some(Detail::Trace(name.clone())),
-            Place::Moment(moment) => Some(Detail::Moment(moment.clone())),
-            Place::Screen(Screen::Timeline) => Some(Detail::Timeline(None)),
-            Place::Screen(Screen::Instances) => Some(Detail::Instances(None)),
-            Place::Screen(Screen::Segments) => self.chosen_partition().map(Detail::Chain),
-            Place::Screen(Screen::Acls | Screen::Quotas | Screen::Schemas) => {
+            Location::Versions(_) => Some(Detail::Definition),
+            Location::Why(object) => Some(Detail::Why(object.clone())),
+            Location::Impact(node) => Some(Detail::Impact(*node)),
+            Location::Timeline(object) => Some(Detail::Timeline(Some(object.clone()))),
+            Location::Instances(object) => Some(Detail::Instances(Some(object.clone()))),
+            Location::Followed(record) => Some(Detail::Followed(record.clone())),
+            Location::Trace(name) => Some(Detail::Trace(name.clone())),
+            Location::Moment(moment) => Some(Detail::Moment(moment.clone())),
+            Location::Screen(Screen::Timeline) => Some(Detail::Timeline(None)),
+            Location::Screen(Screen::Instances) => Some(Detail::Instances(None)),
+            Location::Screen(Screen::Segments) => self.chosen_partition().map(Detail::Chain),
+            Location::Screen(Screen::Acls | Screen::Quotas | Screen::Schemas) => {
                 Some(Detail::Definition)
             }
-            Place::Screen(Screen::Settings) => Some(Detail::Settings),
-            Place::Screen(Screen::Whoami) => Some(Detail::Whoami),
-            Place::Screen(Screen::Rejections) => Some(Detail::Rejections),
-            Place::Screen(Screen::Overview | Screen::Topics) => Some(Detail::Topics),
-            Place::Screen(Screen::Groups) => Some(Detail::Groups),
-            Place::Screen(Screen::Clients) => Some(Detail::Clients),
-            Place::Screen(Screen::Playbooks) => Some(Detail::Playbooks),
-            Place::Screen(Screen::Security) => Some(Detail::Users),
-            Place::Screen(_) => None,
+            Location::Screen(Screen::Settings) => Some(Detail::Settings),
+            Location::Screen(Screen::Whoami) => Some(Detail::Whoami),
+            Location::Screen(Screen::Rejections) => Some(Detail::Rejections),
+            Location::Screen(Screen::Overview | Screen::Topics) => Some(Detail::Topics),
+            Location::Screen(Screen::Groups) => Some(Detail::Groups),
+            Location::Screen(Screen::Clients) => Some(Detail::Clients),
+            Location::Screen(Screen::Playbooks) => Some(Detail::Playbooks),
+            Location::Screen(Screen::Security) => Some(Detail::Users),
+            Location::Screen(_) => None,
         }
     }
 
     fn walrus_details(&self) -> Vec<Detail> {
         let mut details = Vec::from_iter(self.main_detail());
-        if let Place::Partition(name) = self.place() {
+        if let Location::Partition(name) = self.place() {
             details.push(Detail::Topic(name.topic.clone()));
         }
-        if let Place::Why(Object { kind: ObjectKind::Client, .. }) = self.place() {
+        if let Location::Why(Object { kind: ObjectKind::Client, .. }) = self.place() {
             details.push(Detail::Clients);
         }
-        if let Place::Configs(_) = self.place() {
+        if let Location::Configs(_) = self.place() {
             details.push(Detail::Settings);
         }
-        if *self.place() == Place::Screen(Screen::Overview) {
+        if *self.place() == Location::Screen(Screen::Overview) {
             details.push(Detail::Journeys);
         }
         details
@@ -128,10 +130,10 @@ impl App {
     fn kafka_details(&self) -> Vec<Detail> {
         match self.place() {
             _ if self.why_hidden().is_some() => Vec::new(),
-            Place::Screen(Screen::Overview) => {
+            Location::Screen(Screen::Overview) => {
                 vec![Detail::Topics, Detail::Groups, Detail::Timeline(None)]
             }
-            Place::Screen(Screen::Nodes) => {
+            Location::Screen(Screen::Nodes) => {
                 let brokers = self.model.observed().into_iter().flat_map(|all| &all.brokers);
                 let mut details = Vec::new();
                 for broker in brokers.filter(|broker| broker.is_listed) {
@@ -143,7 +145,7 @@ impl App {
                 }
                 details
             }
-            Place::Partition(name) | Place::Records(name) => {
+            Location::Partition(name) | Location::Records(name) => {
                 vec![Detail::Topic(name.topic.clone())]
             }
             _ => Vec::from_iter(self.main_detail()),
@@ -159,42 +161,45 @@ impl App {
     /// Number of rows on a screen without a list.
     pub(super) fn links(&self) -> usize {
         match self.place() {
-            Place::Partition(_) => {
+            Location::Partition(_) => {
                 let chain = self.model.chain.as_ref().and_then(Fetched::known);
                 chain.map_or(0, |chain| chain.items.len())
             }
-            Place::Group(_) => {
+            Location::Group(_) => {
                 let group = self.model.group.as_ref().and_then(Fetched::known);
                 group.map_or(0, |group| group.items.len())
             }
-            Place::Versions(subject) => self.versions(&subject.name).len(),
-            Place::Topic(name) | Place::Partitions(name) => {
+            Location::Versions(subject) => self.versions(&subject.name).len(),
+            Location::Topic(name) | Location::Partitions(name) => {
                 self.model.topic_entry(name).map_or(0, |topic| topic.partitions.len())
             }
-            Place::Why(_) => {
+            Location::Why(_) => {
                 self.model.why.as_ref().and_then(Fetched::known).map_or(0, |why| why.evidence.len())
             }
-            Place::Screen(Screen::Overview) => {
+            Location::Screen(Screen::Overview) => {
                 verdict(&self.model, self.now).facts.len() + flow::topics(&self.model).len()
             }
-            Place::Timeline(_) | Place::Moment(_) | Place::Screen(Screen::Timeline) => {
+            Location::Timeline(_) | Location::Moment(_) | Location::Screen(Screen::Timeline) => {
                 self.timeline().map_or(0, |timeline| timeline.items.len())
             }
-            Place::Instances(_) | Place::Screen(Screen::Instances) => {
+            Location::Instances(_) | Location::Screen(Screen::Instances) => {
                 self.instances().map_or(0, |list| list.items.len())
             }
-            Place::Followed(record) => {
+            Location::Followed(record) => {
                 let followed = Fetched::about(self.model.followed.as_ref(), record);
                 followed.and_then(|all| all.items.first()).map_or(0, |one| one.sentences().len())
             }
-            Place::Trace(name) => Fetched::about(self.model.trace.as_ref(), name)
+            Location::Trace(name) => Fetched::about(self.model.trace.as_ref(), name)
                 .map_or(0, |trace| trace.page.items.len()),
-            Place::Screen(_) | Place::Records(_) | Place::Configs(_) | Place::Impact(_) => 0,
+            Location::Screen(_)
+            | Location::Records(_)
+            | Location::Configs(_)
+            | Location::Impact(_) => 0,
         }
     }
 
     pub(super) fn go(&mut self, screen: Screen) -> Vec<Effect> {
-        self.places = vec![Place::Screen(screen)];
+        self.places = vec![Location::Screen(screen)];
         self.typing = None;
         self.link = 0;
         // The list comes first, because a preview needs the data of the selected row.
@@ -232,7 +237,7 @@ impl App {
         }
         let effects = self.go(link.place.screen());
         match &link.place {
-            Place::Screen(screen) => {
+            Location::Screen(screen) => {
                 if let (Some(listing), Some(name)) = (Listing::of(*screen), &link.row) {
                     self.lists.of_mut(listing).filter.clear();
                     self.relist();
@@ -240,8 +245,8 @@ impl App {
                 }
                 effects
             }
-            Place::Records(name) => {
-                drop(self.open_place(Place::Partition(name.clone())));
+            Location::Records(name) => {
+                drop(self.open_place(Location::Partition(name.clone())));
                 self.find(link.find.as_deref().unwrap_or_default())
             }
             place => vec![self.open_place(place.clone())],
@@ -290,14 +295,14 @@ impl App {
             records.open = records.open.or(records.chosen().map(|_| 0));
             return Vec::new();
         }
-        if let Place::Configs(_) = self.place() {
+        if let Location::Configs(_) = self.place() {
             return Vec::new();
         }
         let place = match (self.chosen_partition(), self.chosen_object()) {
-            (Some(name), _) => Place::Partition(name),
-            (_, Some(Object { kind: ObjectKind::Group, name })) => Place::Group(name),
-            (_, Some(Object { kind: ObjectKind::Topic, name })) => Place::Topic(name),
-            (_, Some(object)) => Place::Why(object),
+            (Some(name), _) => Location::Partition(name),
+            (_, Some(Object { kind: ObjectKind::Group, name })) => Location::Group(name),
+            (_, Some(Object { kind: ObjectKind::Topic, name })) => Location::Topic(name),
+            (_, Some(object)) => Location::Why(object),
             (None, None) => return Vec::new(),
         };
         self.open_new(place)
@@ -308,13 +313,13 @@ impl App {
             self.tell("select a group, client, topic, partition or node first".to_owned());
             return Vec::new();
         };
-        self.open_new(Place::Why(object))
+        self.open_new(Location::Why(object))
     }
 
     pub(super) fn ask_impact(&mut self) -> Vec<Effect> {
         let node = self.chosen_object().filter(|object| object.kind == ObjectKind::Node);
         match node.and_then(|node| node.name.parse().ok()) {
-            Some(node) => self.open_new(Place::Impact(node)),
+            Some(node) => self.open_new(Location::Impact(node)),
             None => {
                 self.typing = Some(Typing::Command("impact ".to_owned()));
                 Vec::new()
@@ -338,7 +343,7 @@ impl App {
     }
 
     /// Opens a screen, or returns to it if it is on the path.
-    pub(super) fn open_new(&mut self, place: Place) -> Vec<Effect> {
+    pub(super) fn open_new(&mut self, place: Location) -> Vec<Effect> {
         if *self.place() == place || self.refuses(&place) {
             return Vec::new();
         }
@@ -348,7 +353,7 @@ impl App {
     }
 
     /// Opens a screen above the current one.
-    pub fn open_place(&mut self, place: Place) -> Effect {
+    pub fn open_place(&mut self, place: Location) -> Effect {
         self.link = 0;
         self.model.chain = None;
         self.model.group = None;
@@ -377,13 +382,13 @@ impl App {
             self.lists.of_mut(listing).filter.clear();
             self.relist();
         } else if self.places.len() > 1 {
-            if !matches!(self.places.pop(), Some(Place::Records(_))) {
+            if !matches!(self.places.pop(), Some(Location::Records(_))) {
                 self.link = 0;
             }
             self.look_up();
             self.relist();
             return vec![self.ask()];
-        } else if *self.place() != Place::Screen(Screen::Overview) {
+        } else if *self.place() != Location::Screen(Screen::Overview) {
             return self.go(Screen::Overview);
         }
         Vec::new()
@@ -402,24 +407,26 @@ impl App {
             });
         }
         match self.place() {
-            Place::Partition(name) => Some(name.to_string()),
-            Place::Topic(name) => self.chosen_value().or_else(|| Some(name.clone())),
-            Place::Group(name) | Place::Partitions(name) | Place::Configs(name) => {
+            Location::Partition(name) => Some(name.to_string()),
+            Location::Topic(name) => self.chosen_value().or_else(|| Some(name.clone())),
+            Location::Group(name) | Location::Partitions(name) | Location::Configs(name) => {
                 Some(name.clone())
             }
-            Place::Versions(_) => self.version_at(self.link).map(|version| version.schema.clone()),
-            Place::Why(_) => self.chosen_finding().map(|cause| cause.one_line()),
-            Place::Records(_) => self.chosen_value(),
-            Place::Impact(node) => Some(node.to_string()),
-            Place::Timeline(_) | Place::Moment(_) | Place::Screen(Screen::Timeline) => {
+            Location::Versions(_) => {
+                self.version_at(self.link).map(|version| version.schema.clone())
+            }
+            Location::Why(_) => self.chosen_finding().map(|cause| cause.one_line()),
+            Location::Records(_) => self.chosen_value(),
+            Location::Impact(node) => Some(node.to_string()),
+            Location::Timeline(_) | Location::Moment(_) | Location::Screen(Screen::Timeline) => {
                 self.chosen_line().map(|line| line.sentence())
             }
-            Place::Instances(_) | Place::Screen(Screen::Instances) => {
+            Location::Instances(_) | Location::Screen(Screen::Instances) => {
                 self.chosen_instance().map(|instance| instance.name.clone())
             }
-            Place::Followed(record) => Some(record.to_string()),
-            Place::Trace(name) => Some(name.client.clone()),
-            Place::Screen(_) => None,
+            Location::Followed(record) => Some(record.to_string()),
+            Location::Trace(name) => Some(name.client.clone()),
+            Location::Screen(_) => None,
         }
     }
 }

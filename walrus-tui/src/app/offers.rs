@@ -11,7 +11,7 @@ use walrus_admin_api::{
 use walrus_schema_client::Label;
 
 use super::{
-    App, Place,
+    App, Location,
     lists::{Listing, RowOf, known_operations},
     menu::MenuItem,
     record::ChosenRecord,
@@ -29,7 +29,7 @@ impl App {
     #[must_use]
     pub fn actions(&self) -> Vec<MenuItem> {
         let mut items = Vec::new();
-        if *self.place() == Place::Screen(Screen::Topics) {
+        if *self.place() == Location::Screen(Screen::Topics) {
             items.push(MenuItem::form("topic create", &[]));
         }
         items.extend(self.of_selection());
@@ -49,7 +49,7 @@ impl App {
     fn of_selection(&self) -> Vec<MenuItem> {
         let Some(snapshot) = self.model.seen() else { return Vec::new() };
         match (self.chosen_row(), self.place()) {
-            (Some(RowOf::Partition(name)), _) | (None, Place::Partition(name)) => {
+            (Some(RowOf::Partition(name)), _) | (None, Location::Partition(name)) => {
                 let mut items = vec![rollover(&name.to_string()), rollover(&name.topic)];
                 items.extend(rescue(snapshot, name));
                 items.push(MenuItem::form("segment move-leader", &[&name.to_string()]));
@@ -65,52 +65,52 @@ impl App {
                 all.filter(|operation| operation.id == *id).filter_map(cancel).collect()
             }
             // Before a row is selected, actions apply to the first.
-            (None, Place::Screen(Screen::Operations)) => {
+            (None, Location::Screen(Screen::Operations)) => {
                 Vec::from_iter(known_operations(&self.model).first().and_then(cancel))
             }
             (Some(RowOf::Playbook(number)), _) => {
                 let run = self.model.runs().iter().find(|run| run.run == *number);
                 Vec::from_iter(run.and_then(stop))
             }
-            (None, Place::Screen(Screen::Playbooks)) => {
+            (None, Location::Screen(Screen::Playbooks)) => {
                 let first = self.lists.of(Listing::Playbooks).rows.first();
                 Vec::from_iter(first.and_then(|row| self.model.runs().get(row.0)).and_then(stop))
             }
-            (None, Place::Screen(Screen::Raft)) => {
+            (None, Location::Screen(Screen::Raft)) => {
                 let nodes = snapshot.nodes.iter().map(|entry| &entry.node);
                 nodes.filter(|node| node.state.serves()).filter_map(transfer).collect()
             }
-            (_, Place::Topic(topic)) => {
+            (_, Location::Topic(topic)) => {
                 let mut items = of_topic(topic);
                 if let Some(again) = self.chosen_record().as_ref().and_then(like_record) {
                     items.insert(1, again);
                 }
                 items
             }
-            (_, Place::Records(name)) => {
+            (_, Location::Records(name)) => {
                 let again = self.chosen_record().as_ref().and_then(like_record);
                 [MenuItem::form("produce", &as_name(&name.to_string()))]
                     .into_iter()
                     .chain(again)
                     .collect()
             }
-            (_, Place::Partitions(topic)) => {
+            (_, Location::Partitions(topic)) => {
                 let blocked = self.chosen_partition().and_then(|name| rescue(snapshot, &name));
                 blocked.into_iter().chain(of_topic(topic)).collect()
             }
-            (_, Place::Configs(topic)) => {
+            (_, Location::Configs(topic)) => {
                 let mut items = self.chosen_config().as_ref().map(of_config).unwrap_or_default();
                 items.extend(of_topic(topic).into_iter().skip(1));
                 items
             }
-            (_, Place::Versions(_)) => self.of_subject(),
-            (_, Place::Screen(Screen::Events)) => Vec::new(),
+            (_, Location::Versions(_)) => self.of_subject(),
+            (_, Location::Screen(Screen::Events)) => Vec::new(),
             _ => self.chosen_object().map_or_else(Vec::new, |object| of_object(&object)),
         }
     }
 
     fn of_screen(&self) -> Vec<MenuItem> {
-        let Place::Screen(screen) = self.place() else { return Vec::new() };
+        let Location::Screen(screen) = self.place() else { return Vec::new() };
         let forms = |names: &[&str]| names.iter().map(|name| MenuItem::form(name, &[])).collect();
         match screen {
             Screen::Nodes => forms(&["cluster restart"]),

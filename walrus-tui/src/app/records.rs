@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use walrus_types::TimestampMs;
 
-use super::{App, Effect, Place, lists::passes, step::Step};
+use super::{App, Effect, Location, lists::passes, step::Step};
 use crate::{
     format::{
         export::{Export, ExportError},
@@ -100,26 +100,26 @@ impl Records {
 
     /// The records that a place shows for a query, which may be empty.
     #[must_use]
-    pub fn at_place(place: &Place, query: Query) -> Option<Self> {
+    pub fn at_place(place: &Location, query: Query) -> Option<Self> {
         let query = Some(query).filter(|query| !query.typed.is_empty());
         match place {
-            Place::Records(name) => Some(Self::new(name.clone(), query)),
-            Place::Topic(topic) => Some(Self::of_topic(topic.clone(), query)),
+            Location::Records(name) => Some(Self::new(name.clone(), query)),
+            Location::Topic(topic) => Some(Self::of_topic(topic.clone(), query)),
             _ => None,
         }
     }
 
     /// The format with which a terminal opens the records of a place.
-    pub(super) const fn first_format(place: &Place) -> Format {
-        if let Place::Topic(_) = place { Format::Json } else { Format::Text }
+    pub(super) const fn first_format(place: &Location) -> Format {
+        if let Location::Topic(_) = place { Format::Json } else { Format::Text }
     }
 
     /// The screen that shows them.
     #[must_use]
-    pub fn place(&self) -> Place {
+    pub fn place(&self) -> Location {
         match self.scope {
-            Scope::Partition => Place::Records(self.of.clone()),
-            Scope::Topic => Place::Topic(self.of.topic.clone()),
+            Scope::Partition => Location::Records(self.of.clone()),
+            Scope::Topic => Location::Topic(self.of.topic.clone()),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Moves the selection and scrolls.
 
-use super::{App, Effect, Place};
+use super::{App, Effect, Location};
 use crate::input::hits::Hits;
 
 /// A step through rows or lines.
@@ -58,7 +58,7 @@ impl App {
 
     /// Updates the current list. The selected row stays selected.
     pub fn relist(&mut self) {
-        if let Some(Place::Configs(topic)) = self.places.last() {
+        if let Some(Location::Configs(topic)) = self.places.last() {
             self.model.keep_configs_of(topic, self.past.is_none());
         }
         if let Some(listing) = self.listing() {

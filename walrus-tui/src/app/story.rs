@@ -8,7 +8,7 @@ use walrus_admin_api::{
 };
 use walrus_types::{Offset, PartitionIndex};
 
-use super::{App, Effect, Place, Typing};
+use super::{App, Effect, Location, Typing};
 use crate::{
     model::Fetched,
     screen::Screen,
@@ -20,9 +20,9 @@ impl App {
     #[must_use]
     pub fn timeline(&self) -> Option<&Timeline> {
         let of = match self.place() {
-            Place::Screen(Screen::Timeline) => None,
-            Place::Timeline(object) => Some(object.clone()),
-            Place::Moment(moment) => return Fetched::about(self.model.moment.as_ref(), moment),
+            Location::Screen(Screen::Timeline) => None,
+            Location::Timeline(object) => Some(object.clone()),
+            Location::Moment(moment) => return Fetched::about(self.model.moment.as_ref(), moment),
             _ => return None,
         };
         Fetched::about(self.model.timeline.as_ref(), &of)
@@ -32,8 +32,8 @@ impl App {
     #[must_use]
     pub fn instances(&self) -> Option<&InstanceList> {
         let of = match self.place() {
-            Place::Screen(Screen::Instances) => None,
-            Place::Instances(object) => Some(object.clone()),
+            Location::Screen(Screen::Instances) => None,
+            Location::Instances(object) => Some(object.clone()),
             _ => return None,
         };
         Fetched::about(self.model.instances.as_ref(), &of)
@@ -58,23 +58,25 @@ impl App {
             return Some(ObjectKind::Client.named(&instance.name));
         }
         match self.place() {
-            Place::Topic(name) | Place::Partitions(name) => Some(ObjectKind::Topic.named(name)),
-            Place::Why(object) => Some(object.clone()),
-            Place::Trace(name) => Some(ObjectKind::Client.named(&name.client)),
+            Location::Topic(name) | Location::Partitions(name) => {
+                Some(ObjectKind::Topic.named(name))
+            }
+            Location::Why(object) => Some(object.clone()),
+            Location::Trace(name) => Some(ObjectKind::Client.named(&name.client)),
             _ => self.chosen_object(),
         }
     }
 
-    pub(super) fn instances_place(&self) -> Place {
+    pub(super) fn instances_place(&self) -> Location {
         match self.instances() {
             Some(_) => self.place().clone(),
-            None => Place::instances(self.subject()),
+            None => Location::instances(self.subject()),
         }
     }
 
     /// Where the trace key leads: to the way of the selected record, or to a trace of the client.
     #[must_use]
-    pub fn trace_place(&self) -> Option<Place> {
+    pub fn trace_place(&self) -> Option<Location> {
         if let Some(records) = &self.records {
             let item = records.chosen()?;
             let place = RecordPlace {
@@ -82,10 +84,10 @@ impl App {
                 offset: Offset(item.offset),
                 producer_id: item.producer_id,
             };
-            return Some(Place::Followed(RecordName { topic: records.of.topic.clone(), place }));
+            return Some(Location::Followed(RecordName { topic: records.of.topic.clone(), place }));
         }
         let client = self.subject().filter(|object| object.kind == ObjectKind::Client)?;
-        Some(Place::Trace(TraceName::of(client.name)))
+        Some(Location::Trace(TraceName::of(client.name)))
     }
 
     pub(super) fn trace(&mut self) -> Vec<Effect> {

@@ -2,7 +2,7 @@
 
 use walrus_admin_api::schema::SchemaVersion;
 
-use super::{App, Effect, PAGE, Place};
+use super::{App, Effect, Location, PAGE};
 use crate::{format::schema, input::keymap::Action, place::Subject, screen::Screen};
 
 /// The selected subject of the schema registry.
@@ -26,8 +26,8 @@ impl App {
     #[must_use]
     pub fn chosen_subject(&self) -> Option<ChosenSubject> {
         let name = match self.place() {
-            Place::Versions(subject) => subject.name.clone(),
-            Place::Screen(Screen::Schemas) => self.chosen_row()?.name(),
+            Location::Versions(subject) => subject.name.clone(),
+            Location::Screen(Screen::Schemas) => self.chosen_row()?.name(),
             _ => return None,
         };
         // The row without a name has the config of the whole registry.
@@ -41,16 +41,16 @@ impl App {
     /// The version in a row of the open subject.
     #[must_use]
     pub fn version_at(&self, row: usize) -> Option<&SchemaVersion> {
-        let Place::Versions(subject) = self.place() else { return None };
+        let Location::Versions(subject) = self.place() else { return None };
         self.versions(&subject.name).get(row).copied()
     }
 
     /// Handles the keys that have their own meaning for schemas; `None` for all others.
     pub(super) fn act_on_subject(&mut self, action: Action) -> Option<Vec<Effect>> {
-        if action == Action::Open && *self.place() == Place::Screen(Screen::Schemas) {
+        if action == Action::Open && *self.place() == Location::Screen(Screen::Schemas) {
             let subject = Subject::named(self.chosen_subject()?.name);
             self.schema_top = 0;
-            return Some(self.open_new(Place::Versions(subject)));
+            return Some(self.open_new(Location::Versions(subject)));
         }
         let chosen = self.version_at(self.link)?;
         let number = chosen.version;
@@ -61,7 +61,7 @@ impl App {
             }
             Action::PageUp => self.schema_top = self.schema_top.saturating_sub(PAGE),
             Action::Open => {
-                if let Some(Place::Versions(subject)) = self.places.last_mut() {
+                if let Some(Location::Versions(subject)) = self.places.last_mut() {
                     subject.base = if subject.base == Some(number) { None } else { Some(number) };
                 }
             }

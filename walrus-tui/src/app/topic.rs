@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use walrus_kafka_client::Config;
 
-use super::{App, Effect, Place};
+use super::{App, Effect, Location};
 use crate::{
     model::{
         Fetched,
@@ -27,7 +27,7 @@ pub struct ChosenConfig {
 
 impl App {
     /// Replaces the current tab of a topic by another one.
-    pub(super) fn show_tab(&mut self, tab: Place) -> Vec<Effect> {
+    pub(super) fn show_tab(&mut self, tab: Location) -> Vec<Effect> {
         self.places.pop();
         // The way back must not lead through another tab of the same topic.
         self.places.retain(|place| place.topic_of_tab() != tab.topic_of_tab());
@@ -50,8 +50,8 @@ impl App {
     /// topic lists them too.
     pub(super) fn partitions_of(&self) -> Option<&String> {
         match self.place() {
-            Place::Partitions(topic) => Some(topic),
-            Place::Topic(topic) if self.past.is_some() => Some(topic),
+            Location::Partitions(topic) => Some(topic),
+            Location::Topic(topic) if self.past.is_some() => Some(topic),
             _ => None,
         }
     }
@@ -59,7 +59,7 @@ impl App {
     /// Requests the configs while their tab is open.
     pub(super) fn read_configs(&mut self) -> Option<Effect> {
         let last = self.configs_request.take();
-        let Place::Configs(topic) = self.place().clone() else { return None };
+        let Location::Configs(topic) = self.place().clone() else { return None };
         if self.past.is_some() {
             return None;
         }
@@ -80,7 +80,7 @@ impl App {
 
     /// Takes the configs of a topic, unless their tab was left.
     pub fn take_configs(&mut self, topic: String, read: Result<Vec<Config>, ReadError>) {
-        if *self.place() == Place::Configs(topic.clone()) {
+        if *self.place() == Location::Configs(topic.clone()) {
             let read = read.map(Arc::new).map_err(|error| error.why);
             Fetched::take(&mut self.model.configs, topic, read, self.now);
             self.relist();
@@ -90,7 +90,7 @@ impl App {
     /// The selected row of the configs of a topic.
     #[must_use]
     pub fn chosen_topic_config(&self) -> Option<TopicConfig> {
-        let Place::Configs(_) = self.place() else { return None };
+        let Location::Configs(_) = self.place() else { return None };
         self.model.topic_configs().into_iter().nth(self.chosen_index()?)
     }
 

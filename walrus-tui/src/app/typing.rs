@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 use super::{
-    App, Effect, Place,
+    App, Effect, Location,
     command::{self, Goal},
     lists::Listing,
     menu::MenuItem,
@@ -148,17 +148,17 @@ impl App {
                 change(text);
                 self.chosen_match = None;
             }
-            (Some(Typing::Filter), Some(Place::Screen(screen))) => {
+            (Some(Typing::Filter), Some(Location::Screen(screen))) => {
                 if let Some(listing) = Listing::of(*screen) {
                     change(&mut self.lists.of_mut(listing).filter);
                     self.relist();
                 }
             }
-            (Some(Typing::Filter), Some(Place::Configs(_))) => {
+            (Some(Typing::Filter), Some(Location::Configs(_))) => {
                 change(&mut self.lists.of_mut(Listing::Configs).filter);
                 self.relist();
             }
-            (Some(Typing::Filter), Some(Place::Records(_) | Place::Topic(_))) => {
+            (Some(Typing::Filter), Some(Location::Records(_) | Location::Topic(_))) => {
                 if let Some(records) = &mut self.records {
                     records.edit_filter(change);
                 }

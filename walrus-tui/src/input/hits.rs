@@ -6,7 +6,7 @@ use ratatui::layout::Rect;
 use walrus_admin_api::finding::Object;
 use walrus_types::TimestampMs;
 
-use crate::{place::Place, screen::Screen, source::Moment};
+use crate::{place::Location, screen::Screen, source::Moment};
 
 /// A table whose rows can be selected.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,7 +43,7 @@ pub struct Hits {
     pub table: Option<TableHit>,
     pub tabs: Vec<TabHit>,
     pub charts: Vec<ChartHit>,
-    pub topic_tabs: Vec<(Rect, Place)>,
+    pub topic_tabs: Vec<(Rect, Location)>,
     /// The position in the open record.
     pub scroll: Option<usize>,
     /// The width of its lines.
@@ -58,7 +58,7 @@ pub enum Hit {
     Title(Cow<'static, str>),
     Tab(Screen),
     Moment(Moment),
-    TopicTab(Place),
+    TopicTab(Location),
 }
 
 impl Hits {

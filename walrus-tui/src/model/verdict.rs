@@ -29,7 +29,7 @@ impl Fact {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Verdict {
+pub struct HealthSummary {
     /// The worst of the cluster and of its clients.
     pub level: Level,
     /// That of the cluster, or `UNKNOWN`.
@@ -43,7 +43,7 @@ pub struct Verdict {
 
 const UNKNOWN: &str = "UNKNOWN";
 
-impl Verdict {
+impl HealthSummary {
     /// Whether it rests on current data.
     pub fn is_known(&self) -> bool {
         self.word != UNKNOWN
@@ -77,8 +77,8 @@ pub const fn level(severity: Severity) -> Level {
     }
 }
 
-pub fn verdict(model: &Model, now: UptimeMs) -> Verdict {
-    let unknown = |level, text: String| Verdict {
+pub fn verdict(model: &Model, now: UptimeMs) -> HealthSummary {
+    let unknown = |level, text: String| HealthSummary {
         level,
         word: UNKNOWN.to_owned(),
         is_healthy: false,
@@ -118,7 +118,7 @@ pub fn verdict(model: &Model, now: UptimeMs) -> Verdict {
     facts.extend(health.troubles.iter().map(fact));
     // A note is among the troubles only if somebody waits or falls behind, which is never green.
     let troubles = health.troubles.iter().map(|trouble| self::level(trouble.severity));
-    Verdict {
+    HealthSummary {
         level: troubles.fold(level, |worst, own| worst.max(own).max(Level::Warn)),
         word: health.verdict.to_string(),
         is_healthy: level == Level::Info,

@@ -18,7 +18,7 @@ use walrus_types::UptimeMs;
 
 use crate::{
     app::{
-        App, Effect, Message, Place, lists::known_operations, past::TimeError, records::Records,
+        App, Effect, Location, Message, lists::known_operations, past::TimeError, records::Records,
     },
     format::payload::whole,
     input::keymap::Key,
@@ -89,61 +89,65 @@ pub fn text(buffer: &Buffer) -> String {
 pub fn json(app: &App) -> serde_json::Value {
     let model = &app.model;
     let json = match app.place() {
-        Place::Partition(_) if app.kind().is_kafka() => {
+        Location::Partition(_) if app.kind().is_kafka() => {
             serde_json::to_value(model.topic.as_ref().and_then(Fetched::known))
         }
-        Place::Partition(_) => serde_json::to_value(model.chain.as_ref().and_then(Fetched::known)),
-        Place::Group(_) => serde_json::to_value(model.group.as_ref().and_then(Fetched::known)),
-        Place::Records(_) => return records(app),
-        Place::Configs(_) => return configs(app),
-        Place::Versions(subject) => serde_json::to_value(app.versions(&subject.name)),
-        Place::Topic(_) | Place::Partitions(_) => {
-            serde_json::to_value(model.topic.as_ref().and_then(Fetched::known))
-        }
-        Place::Why(_) => serde_json::to_value(model.why.as_ref().and_then(Fetched::known)),
-        Place::Impact(node) => serde_json::to_value(model.impact_of(*node)),
-        Place::Timeline(_) | Place::Moment(_) | Place::Screen(Screen::Timeline) => {
-            serde_json::to_value(app.timeline())
-        }
-        Place::Instances(_) | Place::Screen(Screen::Instances) => {
-            serde_json::to_value(app.instances())
-        }
-        Place::Followed(_) => {
-            serde_json::to_value(model.followed.as_ref().and_then(Fetched::known))
-        }
-        Place::Trace(_) => serde_json::to_value(model.trace.as_ref().and_then(Fetched::known)),
-        Place::Screen(Screen::Segments) => {
+        Location::Partition(_) => {
             serde_json::to_value(model.chain.as_ref().and_then(Fetched::known))
         }
-        Place::Screen(Screen::Acls) => serde_json::to_value(model.defined().map(|all| &all.acls)),
-        Place::Screen(Screen::Quotas) => {
+        Location::Group(_) => serde_json::to_value(model.group.as_ref().and_then(Fetched::known)),
+        Location::Records(_) => return records(app),
+        Location::Configs(_) => return configs(app),
+        Location::Versions(subject) => serde_json::to_value(app.versions(&subject.name)),
+        Location::Topic(_) | Location::Partitions(_) => {
+            serde_json::to_value(model.topic.as_ref().and_then(Fetched::known))
+        }
+        Location::Why(_) => serde_json::to_value(model.why.as_ref().and_then(Fetched::known)),
+        Location::Impact(node) => serde_json::to_value(model.impact_of(*node)),
+        Location::Timeline(_) | Location::Moment(_) | Location::Screen(Screen::Timeline) => {
+            serde_json::to_value(app.timeline())
+        }
+        Location::Instances(_) | Location::Screen(Screen::Instances) => {
+            serde_json::to_value(app.instances())
+        }
+        Location::Followed(_) => {
+            serde_json::to_value(model.followed.as_ref().and_then(Fetched::known))
+        }
+        Location::Trace(_) => serde_json::to_value(model.trace.as_ref().and_then(Fetched::known)),
+        Location::Screen(Screen::Segments) => {
+            serde_json::to_value(model.chain.as_ref().and_then(Fetched::known))
+        }
+        Location::Screen(Screen::Acls) => {
+            serde_json::to_value(model.defined().map(|all| &all.acls))
+        }
+        Location::Screen(Screen::Quotas) => {
             serde_json::to_value(model.defined().map(|all| &all.quotas))
         }
-        Place::Screen(Screen::Schemas) => {
+        Location::Screen(Screen::Schemas) => {
             serde_json::to_value(model.defined().map(|all| &all.schemas))
         }
-        Place::Screen(Screen::Settings) => {
+        Location::Screen(Screen::Settings) => {
             serde_json::to_value(model.settings.as_ref().and_then(Fetched::known))
         }
-        Place::Screen(Screen::Whoami) => {
+        Location::Screen(Screen::Whoami) => {
             serde_json::to_value(model.whoami.as_ref().and_then(Fetched::known))
         }
-        Place::Screen(Screen::Rejections) => {
+        Location::Screen(Screen::Rejections) => {
             serde_json::to_value(model.rejections.as_ref().and_then(Fetched::known))
         }
-        Place::Screen(Screen::Topics) => serde_json::to_value(model.seen()).map(|mut all| {
+        Location::Screen(Screen::Topics) => serde_json::to_value(model.seen()).map(|mut all| {
             all["topic_status"] = serde_json::json!(model.topics.as_ref().and_then(Fetched::known));
             all
         }),
-        Place::Screen(Screen::Groups) => serde_json::to_value(model.group_list()),
-        Place::Screen(Screen::Clients) => serde_json::to_value(model.client_list()),
-        Place::Screen(Screen::Operations) => serde_json::to_value(known_operations(model)),
-        Place::Screen(Screen::Events) => return model.changes.iter().map(changed).collect(),
-        Place::Screen(Screen::Playbooks) => serde_json::to_value(model.runs()),
-        Place::Screen(Screen::Security) => {
+        Location::Screen(Screen::Groups) => serde_json::to_value(model.group_list()),
+        Location::Screen(Screen::Clients) => serde_json::to_value(model.client_list()),
+        Location::Screen(Screen::Operations) => serde_json::to_value(known_operations(model)),
+        Location::Screen(Screen::Events) => return model.changes.iter().map(changed).collect(),
+        Location::Screen(Screen::Playbooks) => serde_json::to_value(model.runs()),
+        Location::Screen(Screen::Security) => {
             serde_json::to_value(model.users.as_ref().and_then(Fetched::known))
         }
-        Place::Screen(_) => serde_json::to_value(model.seen()),
+        Location::Screen(_) => serde_json::to_value(model.seen()),
     };
     json.unwrap_or(serde_json::Value::Null)
 }
@@ -192,7 +196,7 @@ fn failed(app: &App) -> Option<String> {
         return Some(why);
     }
     // The list of brokers is useful without knowing which are safe to stop.
-    if app.kind().is_kafka() && *app.place() == Place::Screen(Screen::Nodes) {
+    if app.kind().is_kafka() && *app.place() == Location::Screen(Screen::Nodes) {
         return None;
     }
     // The first detail is that of the screen, and the others are for its preview. The screens that
@@ -226,7 +230,7 @@ pub fn fill(app: &mut App, running: &Running, patience: Duration) -> Result<(), 
         match &told {
             // Past events arrive after the first snapshot.
             Update::Events(Some(_)) if snapshots > 0 => events += 1,
-            Update::Events(None) if *app.place() == Place::Screen(Screen::Events) => {
+            Update::Events(None) if *app.place() == Location::Screen(Screen::Events) => {
                 return Err(OnceError::NoEvents);
             }
             _ => {}
@@ -241,9 +245,9 @@ pub fn fill(app: &mut App, running: &Running, patience: Duration) -> Result<(), 
             _ if app.kind().is_kafka() => {
                 app.model.seen().is_some_and(|seen| seen.health.is_some())
             }
-            Place::Screen(Screen::Events) => events > 0,
+            Location::Screen(Screen::Events) => events > 0,
             // Rates need two snapshots.
-            Place::Screen(
+            Location::Screen(
                 Screen::Overview | Screen::Nodes | Screen::Storage | Screen::Gc | Screen::Clients,
             ) => snapshots > 1,
             _ => true,

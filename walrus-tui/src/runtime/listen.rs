@@ -69,22 +69,30 @@ pub(super) fn listen(
 }
 
 /// The result of recording a message.
-struct Kept {
+struct RecordingOutcome {
     told: Option<Update>,
     said: Option<String>,
 }
 
-fn keep(recorder: &mut Recorder, recording: &Recording, told: &Update, now: UptimeMs) -> Kept {
+fn keep(
+    recorder: &mut Recorder,
+    recording: &Recording,
+    told: &Update,
+    now: UptimeMs,
+) -> RecordingOutcome {
     let record = match recorder.take(told, now) {
         Ok(record) => record,
         Err(why) => {
             let said = Some(format!("not recorded: {why}"));
-            return Kept { told: None, said };
+            return RecordingOutcome { told: None, said };
         }
     };
     let written = recording
         .file
         .as_ref()
         .map_or(Ok(()), |file| file.lock().unwrap_or_else(PoisonError::into_inner).push(&record));
-    Kept { told: Some(Update::Kept(record)), said: written.err().map(|why| why.to_string()) }
+    RecordingOutcome {
+        told: Some(Update::Kept(record)),
+        said: written.err().map(|why| why.to_string()),
+    }
 }

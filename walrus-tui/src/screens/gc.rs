@@ -20,7 +20,7 @@ use crate::{
     },
     format::text,
     model::{PartitionName, change::Level, find},
-    place::Place,
+    place::Location,
     view::{Cell, Column, Page, Panel, Table, numbers, rest, words},
 };
 
@@ -123,7 +123,7 @@ fn deletion(app: &App, snapshot: &Snapshot, node: &NodeEntry, entry: Entry<'_>) 
     };
     let mut name = Cell::strong(entry.name());
     if let Some(partition) = entry.partition() {
-        name = name.linked(Place::Partition(partition));
+        name = name.linked(Location::Partition(partition));
     }
     vec![
         objects::node(app, node.node.node),

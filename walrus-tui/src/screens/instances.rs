@@ -10,7 +10,7 @@ use crate::{
     app::App,
     format::text,
     model::change::Level,
-    place::Place,
+    place::Location,
     source::Detail,
     view::{Cell, Column, Line, Page, Panel, Table, Window, rest, words},
 };
@@ -64,7 +64,7 @@ fn cells(app: &App, instance: &ClientInstance) -> Vec<Cell> {
     let unusual = instance.settings.iter().filter(|setting| setting.is_unusual);
     let unusual: Vec<&str> = unusual.map(|setting| setting.name.as_str()).collect();
     vec![
-        Cell::strong(&instance.name).linked(Place::Timeline(client)),
+        Cell::strong(&instance.name).linked(Location::Timeline(client)),
         instance.library.clone().into(),
         instance.user.as_deref().map(|user| user.trim_start_matches("User:").to_owned()).into(),
         group.unwrap_or_else(|| Cell::dim("-")),

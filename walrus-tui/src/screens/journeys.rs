@@ -11,7 +11,7 @@ use super::panels;
 use crate::{
     app::App,
     model::{Fetched, flow},
-    place::Place,
+    place::Location,
     source::Detail,
     view::{Cell, Column, Layer, Panel, Shape, Table, Tone, numbers, rest, words},
 };
@@ -77,7 +77,7 @@ fn edge(app: &App, journey: &Journey) -> Cell {
             (format!("{topic} {arrow} {client_id}"), ObjectKind::Client.named(&journey.instance))
         }
     };
-    Cell::from(text).linked(Place::Instances(object))
+    Cell::from(text).linked(Location::Instances(object))
 }
 
 fn stack(journey: &Journey, legs: &[&Leg]) -> Cell {

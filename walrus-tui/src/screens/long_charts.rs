@@ -12,7 +12,7 @@ use crate::{
         charts::{object_of, range_title},
     },
     model::trends::{Point, Series},
-    place::Place,
+    place::Location,
     source::{ChartsName, Detail},
     view::{Cell, Chart, Combine, Content, Curve, Line, Panel, Steps, Tone, Unit},
 };
@@ -123,7 +123,7 @@ fn chart<'a>(app: &'a App, name: &ChartsName, document: &Charts, measure: Measur
         of: object_of(&name.subject),
         steps: Some(steps),
         cursor: match app.place() {
-            Place::Moment(moment) => Some(moment.at),
+            Location::Moment(moment) => Some(moment.at),
             _ => None,
         },
     }

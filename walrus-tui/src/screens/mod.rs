@@ -52,7 +52,7 @@ pub use self::topic::figures as topic_figures;
 use crate::{
     app::App,
     model::change::Level,
-    place::Place,
+    place::Location,
     screen::Screen,
     view::{Block, Cell, Page, Tone},
 };
@@ -65,26 +65,26 @@ pub fn page(app: &App) -> Page<'_> {
     }
     let Some(snapshot) = app.model.seen() else { return panels::no_cluster(app) };
     let mut page = match app.place() {
-        Place::Screen(screen) => of_cluster(app, snapshot, *screen),
-        Place::Partition(name) if app.kind().is_kafka() => {
+        Location::Screen(screen) => of_cluster(app, snapshot, *screen),
+        Location::Partition(name) if app.kind().is_kafka() => {
             kafka::partitions::page(app, snapshot, name)
         }
-        Place::Partition(name) => partition::page(app, snapshot, name),
-        Place::Group(name) => group::page(app, name),
-        Place::Topic(name) if app.past.is_none() => return topic::records(app, name),
-        Place::Topic(name) => topic::without_records(app, name),
-        Place::Partitions(name) => topic::page(app, name),
-        Place::Configs(name) => configs::page(app, name),
-        Place::Versions(subject) => versions::page(app, subject),
-        Place::Why(object) => why::page(app, object),
-        Place::Impact(node) => vec![why::impact_panel(app, *node).into()],
-        Place::Timeline(object) => timeline::page(app, Some(object)),
-        Place::Instances(object) => instances::page(app, Some(object)),
-        Place::Followed(record) => followed::page(app, record),
-        Place::Trace(name) => trace::page(app, name),
-        Place::Moment(moment) => moment::page(app, moment),
+        Location::Partition(name) => partition::page(app, snapshot, name),
+        Location::Group(name) => group::page(app, name),
+        Location::Topic(name) if app.past.is_none() => return topic::records(app, name),
+        Location::Topic(name) => topic::without_records(app, name),
+        Location::Partitions(name) => topic::page(app, name),
+        Location::Configs(name) => configs::page(app, name),
+        Location::Versions(subject) => versions::page(app, subject),
+        Location::Why(object) => why::page(app, object),
+        Location::Impact(node) => vec![why::impact_panel(app, *node).into()],
+        Location::Timeline(object) => timeline::page(app, Some(object)),
+        Location::Instances(object) => instances::page(app, Some(object)),
+        Location::Followed(record) => followed::page(app, record),
+        Location::Trace(name) => trace::page(app, name),
+        Location::Moment(moment) => moment::page(app, moment),
         // Records are not updated, and their title says when they were read.
-        Place::Records(name) => return records::page(app, &name.to_string()),
+        Location::Records(name) => return records::page(app, &name.to_string()),
     };
     let old_ms = status::old_ms(app);
     for block in &mut page {

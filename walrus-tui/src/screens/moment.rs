@@ -9,7 +9,7 @@ use walrus_types::{
 use super::{long_charts, panels, timeline};
 use crate::{
     app::App,
-    place::Place,
+    place::Location,
     source::{Detail, Moment},
     view::{Block, Cell, Content, Line, Page, Panel, Text},
 };
@@ -58,7 +58,7 @@ fn lines<'a>(app: &App, moment: &Moment) -> Vec<Panel<'a>> {
             && object.kind != ObjectKind::Partition
         {
             let of = Some(object.clone());
-            line.cell = line.cell.linked(Place::Moment(Moment { of, at: moment.at }));
+            line.cell = line.cell.linked(Location::Moment(Moment { of, at: moment.at }));
         }
         lines.push(line);
     }

@@ -8,7 +8,7 @@ use crate::{
     format::text,
     model::{
         change::{Change, Level},
-        verdict::{self, Fact, Verdict},
+        verdict::{self, Fact, HealthSummary},
     },
     place::Link,
     view::{Block, Cell, Column, Content, Line, Page, Panel, Table, Text, numbers, rest, words},
@@ -52,7 +52,7 @@ pub(super) fn page<'a>(app: &'a App, snapshot: &'a Snapshot) -> Page<'a> {
 }
 
 /// The verdict with its reasons.
-pub(super) fn health<'a>(app: &App, verdict: &Verdict) -> Panel<'a> {
+pub(super) fn health<'a>(app: &App, verdict: &HealthSummary) -> Panel<'a> {
     let mut lines: Vec<Line> = verdict.facts.iter().map(line).collect();
     // A consequence often has the same remedy as its cause, which is said once.
     let mut remedy = None;

@@ -9,7 +9,7 @@ use super::panels;
 use crate::{
     app::{App, lists::Listing},
     format::schema,
-    place::{Place, Subject},
+    place::{Location, Subject},
     source::Detail,
     view::{Cell, Column, Line, Page, Panel, numbers, rest, words},
 };
@@ -56,7 +56,7 @@ fn cells(name: &str, subject: &SubjectDefinition) -> Vec<Cell> {
         if name.is_empty() {
             Cell::dim("the whole registry")
         } else {
-            Cell::strong(name).linked(Place::Versions(Subject::named(name.to_owned())))
+            Cell::strong(name).linked(Location::Versions(Subject::named(name.to_owned())))
         },
         newest.map(|version| version.format.clone()).into(),
         current(subject).count().to_string().into(),

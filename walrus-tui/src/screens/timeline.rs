@@ -10,7 +10,7 @@ use super::panels;
 use crate::{
     app::App,
     model::{change::Level, verdict::level},
-    place::Place,
+    place::Location,
     source::Detail,
     view::{Cell, Content, Line, Page, Panel, Text},
 };
@@ -25,7 +25,7 @@ pub(super) fn page<'a>(app: &App, of: Option<&Object>) -> Page<'a> {
         let mut line = line(app, item);
         // The lines of the cluster lead to the timelines of their objects.
         if let (None, Some(object)) = (of, item.objects.first()) {
-            line.cell = line.cell.linked(Place::Timeline(object.clone()));
+            line.cell = line.cell.linked(Location::Timeline(object.clone()));
         }
         lines.push(line);
     }

@@ -12,7 +12,7 @@ use crate::{
     app::{App, records::Records},
     format::text,
     model::{Fetched, trends::Of},
-    place::Place,
+    place::Location,
     source::Detail,
     view::{Block, Cell, Column, Content, Line, Page, Panel, Table, Window, numbers, words},
 };
@@ -137,7 +137,7 @@ fn facts(app: &App, status: &TopicStatus) -> Vec<Line> {
 
     lines.push(Line::fact(
         "configs",
-        Cell::from(own_configs(status)).linked(Place::Configs(status.topic.clone())),
+        Cell::from(own_configs(status)).linked(Location::Configs(status.topic.clone())),
     ));
     let schemas = status.schema_lines().take(SCHEMA_LINES_MAX);
     lines.extend(schemas.map(|(label, line)| Line::fact(label, line)));

@@ -6,7 +6,7 @@ use super::{panels, schemas};
 use crate::{
     app::App,
     format::schema::{self, Compared},
-    place::{Link, Place, Subject},
+    place::{Link, Location, Subject},
     source::Detail,
     view::{Block, Cell, Column, Line, Page, Panel, Table, Tone, Window, numbers, rest, words},
 };
@@ -63,7 +63,8 @@ fn cells(
     } else if version.version == chosen.version {
         Cell::dim("selected")
     } else {
-        let place = Place::Versions(Subject { name: name.to_owned(), base: Some(version.version) });
+        let place =
+            Location::Versions(Subject { name: name.to_owned(), base: Some(version.version) });
         let link = Link { row: Some(chosen.version.to_string()), ..place.into() };
         Cell::new("compare with this", Tone::Node(0)).linked(link)
     };

@@ -16,7 +16,7 @@ use super::http::{Fields, url};
 use crate::{
     format::{payload::Format, text},
     model::PartitionName,
-    place::{Link, Place, Subject},
+    place::{Link, Location, Subject},
     screen::Screen,
     source::{Moment, RecordName, TraceName},
 };
@@ -72,7 +72,7 @@ impl Address {
     pub(super) fn back(url: &str) -> Self {
         let (path, query) = url.split_once('?').unwrap_or((url, ""));
         let address = Self::parse(path, &Fields::parse(query.as_bytes()));
-        address.unwrap_or_else(|| Self::of(Place::Screen(Screen::Overview)))
+        address.unwrap_or_else(|| Self::of(Location::Screen(Screen::Overview)))
     }
 
     /// Another page at the same time, with the same range of its charts.
@@ -95,31 +95,31 @@ impl Address {
             |name: &PartitionName| format!("/topics/{}/{}", part(&name.topic), name.partition);
         let object = |object: &Object| format!("{}/{}", object.kind.name(), part(&object.name));
         match &self.link.place {
-            Place::Screen(Screen::Overview) => "/".to_owned(),
-            Place::Screen(screen) => format!("/{}", screen.title().to_lowercase()),
-            Place::Topic(name) => format!("/topics/{}", part(name)),
-            Place::Partitions(name) => format!("/topics/{}/partitions", part(name)),
-            Place::Configs(name) => format!("/topics/{}/configs", part(name)),
-            Place::Versions(Subject { name, base }) => {
+            Location::Screen(Screen::Overview) => "/".to_owned(),
+            Location::Screen(screen) => format!("/{}", screen.title().to_lowercase()),
+            Location::Topic(name) => format!("/topics/{}", part(name)),
+            Location::Partitions(name) => format!("/topics/{}/partitions", part(name)),
+            Location::Configs(name) => format!("/topics/{}/configs", part(name)),
+            Location::Versions(Subject { name, base }) => {
                 let base = base.map(|base| format!("/since/{base}")).unwrap_or_default();
                 format!("/schemas/{}{base}", part(name))
             }
-            Place::Partition(name) => partition(name),
-            Place::Records(name) => format!("{}/records", partition(name)),
-            Place::Group(name) => format!("/groups/{}", part(name)),
-            Place::Why(of) => format!("/why/{}", object(of)),
-            Place::Timeline(of) => format!("/timeline/{}", object(of)),
-            Place::Instances(of) => format!("/instances/{}", object(of)),
-            Place::Followed(RecordName { topic, place }) => {
+            Location::Partition(name) => partition(name),
+            Location::Records(name) => format!("{}/records", partition(name)),
+            Location::Group(name) => format!("/groups/{}", part(name)),
+            Location::Why(of) => format!("/why/{}", object(of)),
+            Location::Timeline(of) => format!("/timeline/{}", object(of)),
+            Location::Instances(of) => format!("/instances/{}", object(of)),
+            Location::Followed(RecordName { topic, place }) => {
                 let producer = place.producer_id.map(|id| format!("/{id}")).unwrap_or_default();
                 format!("/follow/{}/{}/{}{producer}", part(topic), place.partition, place.offset)
             }
-            Place::Trace(TraceName { client, run }) => format!("/trace/{}/{run}", part(client)),
-            Place::Moment(Moment { of: None, at }) => format!("/moment/{}", at.0),
-            Place::Moment(Moment { of: Some(of), at }) => {
+            Location::Trace(TraceName { client, run }) => format!("/trace/{}/{run}", part(client)),
+            Location::Moment(Moment { of: None, at }) => format!("/moment/{}", at.0),
+            Location::Moment(Moment { of: Some(of), at }) => {
                 format!("/moment/{}/{}", at.0, object(of))
             }
-            Place::Impact(node) => format!("/nodes/{node}/impact"),
+            Location::Impact(node) => format!("/nodes/{node}/impact"),
         }
     }
 
@@ -157,7 +157,7 @@ fn part(name: &str) -> String {
     format!("{mark}{}", escape(name).replace("%2E", "."))
 }
 
-fn place(path: &str) -> Option<Place> {
+fn place(path: &str) -> Option<Location> {
     let parts: Vec<&str> = path.strip_prefix('/')?.split_terminator('/').collect();
     let name = |part: &str| unescape(part.strip_prefix('~').unwrap_or(part));
     let partition = |topic, index: &str| {
@@ -167,37 +167,37 @@ fn place(path: &str) -> Option<Place> {
     let followed = |topic, index, offset: &str, producer_id| {
         let PartitionName { topic, partition } = partition(topic, index)?;
         let place = RecordPlace { partition, offset: Offset(offset.parse().ok()?), producer_id };
-        Some(Place::Followed(RecordName { topic, place }))
+        Some(Location::Followed(RecordName { topic, place }))
     };
     let moment =
-        |at: &str, of| Some(Place::Moment(Moment { of, at: TimestampMs(at.parse().ok()?) }));
+        |at: &str, of| Some(Location::Moment(Moment { of, at: TimestampMs(at.parse().ok()?) }));
     Some(match parts[..] {
-        [] => Place::Screen(Screen::Overview),
-        [screen] => Place::Screen(Screen::from_str(screen, true).ok()?),
-        ["topics", topic] => Place::Topic(name(topic)?),
-        ["topics", topic, "partitions"] => Place::Partitions(name(topic)?),
-        ["topics", topic, "configs"] => Place::Configs(name(topic)?),
-        ["schemas", subject] => Place::Versions(Subject::named(name(subject)?)),
+        [] => Location::Screen(Screen::Overview),
+        [screen] => Location::Screen(Screen::from_str(screen, true).ok()?),
+        ["topics", topic] => Location::Topic(name(topic)?),
+        ["topics", topic, "partitions"] => Location::Partitions(name(topic)?),
+        ["topics", topic, "configs"] => Location::Configs(name(topic)?),
+        ["schemas", subject] => Location::Versions(Subject::named(name(subject)?)),
         ["schemas", subject, "since", base] => {
-            Place::Versions(Subject { name: name(subject)?, base: Some(base.parse().ok()?) })
+            Location::Versions(Subject { name: name(subject)?, base: Some(base.parse().ok()?) })
         }
-        ["topics", topic, index] => Place::Partition(partition(topic, index)?),
-        ["topics", topic, index, "records"] => Place::Records(partition(topic, index)?),
-        ["groups", group] => Place::Group(name(group)?),
-        ["why", kind, of] => Place::Why(object(kind, of)?),
-        ["timeline", kind, of] => Place::Timeline(object(kind, of)?),
-        ["instances", kind, of] => Place::instances(Some(object(kind, of)?)),
+        ["topics", topic, index] => Location::Partition(partition(topic, index)?),
+        ["topics", topic, index, "records"] => Location::Records(partition(topic, index)?),
+        ["groups", group] => Location::Group(name(group)?),
+        ["why", kind, of] => Location::Why(object(kind, of)?),
+        ["timeline", kind, of] => Location::Timeline(object(kind, of)?),
+        ["instances", kind, of] => Location::instances(Some(object(kind, of)?)),
         ["follow", topic, index, offset] => followed(topic, index, offset, None)?,
         ["follow", topic, index, offset, producer] => {
             followed(topic, index, offset, Some(producer.parse().ok()?))?
         }
-        ["trace", client] => Place::Trace(TraceName::of(name(client)?)),
+        ["trace", client] => Location::Trace(TraceName::of(name(client)?)),
         ["trace", client, run] => {
-            Place::Trace(TraceName { client: name(client)?, run: run.parse().ok()? })
+            Location::Trace(TraceName { client: name(client)?, run: run.parse().ok()? })
         }
         ["moment", at] => moment(at, None)?,
         ["moment", at, kind, of] => moment(at, Some(object(kind, of)?))?,
-        ["nodes", node, "impact"] => Place::Impact(node.parse().ok()?),
+        ["nodes", node, "impact"] => Location::Impact(node.parse().ok()?),
         _ => return None,
     })
 }
@@ -211,29 +211,29 @@ mod tests {
     #[test]
     fn every_place_and_every_name_comes_back_from_its_url() {
         let mut places =
-            Vec::from_iter(Screen::value_variants().iter().copied().map(Place::Screen));
-        places.push(Place::Impact(NodeId(2)));
+            Vec::from_iter(Screen::value_variants().iter().copied().map(Location::Screen));
+        places.push(Location::Impact(NodeId(2)));
         let place =
             RecordPlace { partition: PartitionIndex(3), offset: Offset(7), producer_id: Some(9) };
         for name in ["orders.eu", "..", "", "~x", "a/b?c=d#e", "100%", "<b>\"'\n", "日本"] {
             let partition = PartitionName { topic: name.to_owned(), partition: PartitionIndex(3) };
             places.extend([
-                Place::Topic(name.to_owned()),
-                Place::Partitions(name.to_owned()),
-                Place::Configs(name.to_owned()),
-                Place::Versions(Subject { name: name.to_owned(), base: Some(2) }),
-                Place::Group(name.to_owned()),
-                Place::Why(ObjectKind::Client.named(name)),
-                Place::Timeline(ObjectKind::Group.named(name)),
-                Place::Instances(ObjectKind::Topic.named(name)),
-                Place::Moment(Moment {
+                Location::Topic(name.to_owned()),
+                Location::Partitions(name.to_owned()),
+                Location::Configs(name.to_owned()),
+                Location::Versions(Subject { name: name.to_owned(), base: Some(2) }),
+                Location::Group(name.to_owned()),
+                Location::Why(ObjectKind::Client.named(name)),
+                Location::Timeline(ObjectKind::Group.named(name)),
+                Location::Instances(ObjectKind::Topic.named(name)),
+                Location::Moment(Moment {
                     of: Some(ObjectKind::Group.named(name)),
                     at: TimestampMs(5),
                 }),
-                Place::Trace(TraceName { client: name.to_owned(), run: 2 }),
-                Place::Followed(RecordName { topic: name.to_owned(), place }),
-                Place::Partition(partition.clone()),
-                Place::Records(partition),
+                Location::Trace(TraceName { client: name.to_owned(), run: 2 }),
+                Location::Followed(RecordName { topic: name.to_owned(), place }),
+                Location::Partition(partition.clone()),
+                Location::Records(partition),
             ]);
         }
         for place in places {

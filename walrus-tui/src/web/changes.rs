@@ -30,7 +30,7 @@ use crate::{
     draft::{Draft, Editable},
     form::Form,
     input::keymap::Action,
-    place::{Link, Place},
+    place::{Link, Location},
     screen::Screen,
     screens::status::cluster_name,
     source::change::{ChangeRequest, ChangeResponse, Job, Outcome, Proposal},
@@ -79,7 +79,7 @@ impl<'a> Step<'a> {
     fn confirm(&self, proposal: &Proposal, origin: &Origin, mistake: Option<&str>) -> Response {
         let may_go = proposal.preview.refusals.is_empty() && proposal.work.is_some();
         let id = may_go.then(|| self.visitor.keep(proposal.clone()));
-        let plan = forms::Plan {
+        let plan = forms::PendingPlan {
             proposal,
             id,
             is_typed: self.is_typed(proposal),
@@ -144,7 +144,7 @@ impl<'a> Step<'a> {
                 Response::redirect(Address::of(Link::row(Screen::Operations, id.to_string())))
             }
             ChangeResponse::Done(Ok(outcome)) => {
-                let journal = Place::Screen(Screen::Events);
+                let journal = Location::Screen(Screen::Events);
                 let journal = self.app.kind().shows(&journal).then(|| Address::of(journal));
                 self.page(StatusCode::OK, &forms::done(&outcome, &self.back, journal.as_ref()))
             }
@@ -270,7 +270,7 @@ pub(super) fn run(request: &Request, visitor: &Visitor) -> Response {
     visitor.refresh();
     // The page from which an object is deleted may be its own.
     if matches!(proposal.verb.as_str(), "topic delete" | "group delete") {
-        step.back = Address::of(Place::Screen(step.back.link.place.screen()));
+        step.back = Address::of(Location::Screen(step.back.link.place.screen()));
     }
     step.respond(response)
 }

@@ -50,7 +50,7 @@ use self::{
     site::{Door, Site},
     sso::{OwnClient, SingleSignOn},
 };
-use crate::{app::Target, args::Web, place::Place, source::live::Cluster};
+use crate::{app::Target, args::Web, place::Location, source::live::Cluster};
 
 /// Kubernetes mounts secrets readable by a group, which a secret file must not be.
 const CLIENT_SECRET: &str = "WALRUS_WEB_CLIENT_SECRET";
@@ -103,7 +103,7 @@ pub fn serve(
     flags: &Web,
     (feed, target): (Feed, Target),
     config: &Config,
-    first: Place,
+    first: Location,
     ready: impl FnOnce(&str) -> io::Result<()>,
 ) -> Result<(), WebError> {
     let tls = acceptor(flags)?;

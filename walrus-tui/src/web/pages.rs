@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     app::{App, records::Scope},
-    place::Place,
+    place::Location,
 };
 
 /// A page waits this long for its data. After that it shows what there is, and its script asks again.
@@ -37,7 +37,7 @@ pub(super) fn failed(
 /// Reads the configs of a topic if the console shows them, and returns the pace that its page
 /// needs once it has its other data. Those of a Kafka cluster are awaited only until `deadline`.
 pub(super) fn read_configs(app: &mut App, visitor: &Visitor, deadline: Instant) -> Pace {
-    let (Place::Configs(topic), Some(access)) = (app.place().clone(), &visitor.access) else {
+    let (Location::Configs(topic), Some(access)) = (app.place().clone(), &visitor.access) else {
         return Pace::Live;
     };
     let read = if app.kind().is_kafka() {

@@ -18,7 +18,7 @@ use crate::{
     app::{App, records::Records},
     format::export::Export,
     model::PartitionName,
-    place::{Link, Place},
+    place::{Link, Location},
     source::query::{Query, QueryFields},
 };
 
@@ -61,7 +61,7 @@ pub(super) fn show(
         return Response::redirect(Address { link, ..address.clone() });
     }
     let mut is_whole = app.records.as_ref().is_some_and(|records| !records.is_awaited());
-    if let Place::Topic(_) = address.link.place {
+    if let Location::Topic(_) = address.link.place {
         let details = app.details();
         is_whole &= visitor.fill(&mut app, &details, deadline);
     }
@@ -74,10 +74,10 @@ pub(super) fn show(
 
 /// The address that the fields of the search form, or an older link to a partition, stand for.
 fn better_address(fields: &Fields, address: &Address) -> Option<Address> {
-    if let (Place::Topic(topic), Some(row)) = (&address.link.place, &address.link.row)
+    if let (Location::Topic(topic), Some(row)) = (&address.link.place, &address.link.row)
         && !row.contains('/')
     {
-        let link = Link { place: Place::Partitions(topic.clone()), ..address.link.clone() };
+        let link = Link { place: Location::Partitions(topic.clone()), ..address.link.clone() };
         return Some(address.to(link));
     }
     let form = QueryFields {
@@ -96,8 +96,8 @@ fn better_address(fields: &Fields, address: &Address) -> Option<Address> {
 /// The record of a link is soon not among the newest, but it is still at its offset.
 pub(super) fn lasting_link(address: &Address) -> Option<Link> {
     let topic = match &address.link.place {
-        Place::Topic(topic) => topic,
-        Place::Records(name) if address.link.find.is_none() => &name.topic,
+        Location::Topic(topic) => topic,
+        Location::Records(name) if address.link.find.is_none() => &name.topic,
         _ => return None,
     };
     let (partition, offset) = address.link.row.as_deref()?.split_once('/')?;

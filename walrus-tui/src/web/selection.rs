@@ -8,7 +8,7 @@ use super::{
     records::{self, NoRecords},
     visitor::Visitor,
 };
-use crate::{app::App, place::Place};
+use crate::{app::App, place::Location};
 
 /// Such a request waits this long for data, because no script asks again.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -30,7 +30,7 @@ pub(super) fn restore(address: &Address, visitor: &Visitor) -> Result<App, Selec
     let deadline = Instant::now() + PATIENCE;
     let mut app = visitor.present(deadline);
     pages::open(&mut app, address);
-    if let Place::Topic(_) | Place::Records(_) = address.link.place {
+    if let Location::Topic(_) | Location::Records(_) = address.link.place {
         if records::load(&mut app, address, visitor, false, deadline)? {
             return Ok(app);
         }

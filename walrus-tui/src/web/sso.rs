@@ -28,14 +28,14 @@ pub(super) struct SingleSignOn {
     cluster: Cluster,
     client: OwnClient,
     /// The login page needs only this, so it appears at once while the provider is down.
-    offer: Kept<Option<IdentityProvider>, String>,
-    provider: Kept<Provider, SsoError>,
+    offer: CachedResult<Option<IdentityProvider>, String>,
+    provider: CachedResult<Provider, SsoError>,
 }
 
 /// The last result of a request, with the time of its arrival.
-struct Kept<Value, Error>(Mutex<Option<(Instant, Result<Value, Error>)>>);
+struct CachedResult<Value, Error>(Mutex<Option<(Instant, Result<Value, Error>)>>);
 
-impl<Value: Clone, Error: Clone> Kept<Value, Error> {
+impl<Value: Clone, Error: Clone> CachedResult<Value, Error> {
     fn get(&self, request: impl FnOnce() -> Result<Value, Error>) -> Result<Value, Error> {
         let mut kept = self.0.lock();
         if let Some((at, result)) = &*kept
@@ -51,7 +51,12 @@ impl<Value: Clone, Error: Clone> Kept<Value, Error> {
 
 impl SingleSignOn {
     pub(super) fn new(cluster: Cluster, client: OwnClient) -> Self {
-        Self { cluster, client, offer: Kept(Mutex::default()), provider: Kept(Mutex::default()) }
+        Self {
+            cluster,
+            client,
+            offer: CachedResult(Mutex::default()),
+            provider: CachedResult(Mutex::default()),
+        }
     }
 
     /// The provider that the nodes name; `None` if they name none.

@@ -18,7 +18,7 @@ use crate::{
         App, Typing,
         command::{self, Goal},
     },
-    place::{Link, Place},
+    place::{Link, Location},
     screen::Screen,
 };
 
@@ -49,7 +49,7 @@ fn present(request: &Request, address: &Address, visitor: &Visitor) -> Response 
     if let Some(why) = app.why_hidden() {
         return hidden(address, visitor, &why);
     }
-    if let Place::Records(_) | Place::Topic(_) = &address.link.place {
+    if let Location::Records(_) | Location::Topic(_) = &address.link.place {
         return records::show(request, address, visitor, app);
     }
     let whole_pace = read_configs(&mut app, visitor, deadline);
@@ -67,10 +67,10 @@ fn present(request: &Request, address: &Address, visitor: &Visitor) -> Response 
 /// The response for a place that the cluster cannot show.
 fn hidden(address: &Address, visitor: &Visitor, why: &str) -> Response {
     // A click on a chart leads to a moment, and the console has recorded what it was like then.
-    if let Place::Moment(moment) = &address.link.place {
+    if let Location::Moment(moment) = &address.link.place {
         let link = match &moment.of {
             Some(object) => Link::to(object.kind, &object.name),
-            None => Place::Screen(Screen::Overview).into(),
+            None => Location::Screen(Screen::Overview).into(),
         };
         return Response::redirect(Address::of(link).at(moment.at.min(visitor.hub.now())));
     }
@@ -78,7 +78,7 @@ fn hidden(address: &Address, visitor: &Visitor, why: &str) -> Response {
 }
 
 fn past(address: &Address, at: TimestampMs, visitor: &Visitor) -> Response {
-    if let Place::Records(_) = address.link.place {
+    if let Location::Records(_) = address.link.place {
         let why = "Records can be read only from a running cluster, and only as they are now.";
         return failed(visitor, address, StatusCode::BAD_REQUEST, why);
     }

@@ -4,7 +4,7 @@ use crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 use walrus_admin_api::{ApiError, Code, operation::OperationState};
 use walrus_tui::{
     app::{
-        App, Effect, Message, Place,
+        App, Effect, Location, Message,
         dialog::{ChangeRequest, ChangeResponse, Dialog, Job},
         guard::Guard,
     },
@@ -173,7 +173,7 @@ fn a_drain_is_agreed_to_by_name_begun_and_followed_to_its_end() {
     }
     assert_eq!(world.press("n2\n"), [CARRIED_OUT]);
     assert!(world.app.dialog.is_none());
-    assert_eq!(world.app.place(), &Place::Screen(Screen::Operations));
+    assert_eq!(world.app.place(), &Location::Screen(Screen::Operations));
     world.seconds(1);
     let shows = once::text(&once::picture(&mut world.app, (160, 40)));
     assert!(shows.contains("drain") && shows.contains("running"), "{shows}");

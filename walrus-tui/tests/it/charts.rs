@@ -6,7 +6,7 @@ use crossterm::event::{KeyCode, KeyModifiers, MouseButton, MouseEvent, MouseEven
 use walrus_admin_api::group::Missing;
 use walrus_charts::{Charts, Range, Subject};
 use walrus_tui::{
-    app::{App, Message, Place, past::Speed},
+    app::{App, Location, Message, past::Speed},
     input::keymap::Key,
     once,
     source::{
@@ -57,7 +57,7 @@ impl Console {
     }
 
     fn moment(&self) -> Moment {
-        let Place::Moment(moment) = self.app.place() else { panic!("{:?}", self.app.place()) };
+        let Location::Moment(moment) = self.app.place() else { panic!("{:?}", self.app.place()) };
         moment.clone()
     }
 }

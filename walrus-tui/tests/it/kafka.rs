@@ -15,7 +15,7 @@ use walrus_admin_api::{
 };
 use walrus_recording::Recorder;
 use walrus_tui::{
-    app::{App, Effect, Message, Place, Target, abilities::ClusterKind, dialog::Dialog},
+    app::{App, Effect, Location, Message, Target, abilities::ClusterKind, dialog::Dialog},
     model::unread::Part,
     once, place,
     screen::Screen,
@@ -40,7 +40,7 @@ struct World {
 }
 
 impl World {
-    fn at(place: Place, is_denied: bool) -> Self {
+    fn at(place: Location, is_denied: bool) -> Self {
         let mut app = App::new(Theme::default());
         let kind = ClusterKind::Kafka { has_registry: false };
         app.set_target(Target { kind, ..Target::default() });
@@ -137,12 +137,12 @@ impl World {
     }
 }
 
-fn screen(screen: Screen) -> Place {
-    Place::Screen(screen)
+fn screen(screen: Screen) -> Location {
+    Location::Screen(screen)
 }
 
-fn partition() -> Place {
-    Place::Partition(place::partition("orders/0").unwrap())
+fn partition() -> Location {
+    Location::Partition(place::partition("orders/0").unwrap())
 }
 
 #[test]
@@ -172,9 +172,9 @@ fn no_screen_shows_what_only_walrus_knows() {
         (screen(Screen::Topics), "RECORDS/s"),
         (screen(Screen::Groups), ">55 min"),
         (screen(Screen::Timeline), "the console has watched since"),
-        (Place::Partitions("orders".to_owned()), "IN SYNC"),
+        (Location::Partitions("orders".to_owned()), "IN SYNC"),
         (partition(), "in sync"),
-        (Place::Group("billing".to_owned()), "COMMITTED"),
+        (Location::Group("billing".to_owned()), "COMMITTED"),
     ];
     for (place, expected) in places {
         let text = World::at(place, false).text();
@@ -202,10 +202,10 @@ fn a_figure_that_lacks_a_permission_is_replaced_by_the_reason() {
         (screen(Screen::Overview), NO_SIZES),
         (screen(Screen::Nodes), NO_SIZES),
         (screen(Screen::Topics), NO_SIZES),
-        (Place::Partitions("orders".to_owned()), NO_SIZES),
+        (Location::Partitions("orders".to_owned()), NO_SIZES),
         (partition(), NO_SIZES),
         (screen(Screen::Groups), NO_COMMITS),
-        (Place::Group("archive".to_owned()), NO_COMMITS),
+        (Location::Group("archive".to_owned()), NO_COMMITS),
     ];
     for (place, why) in cases {
         let text = World::at(place, true).text();
@@ -271,7 +271,7 @@ fn a_hidden_screen_is_not_offered_and_its_name_says_that_only_walrus_has_it() {
         assert!(world.text().contains("only a Walrus cluster has"), "{name}");
         assert_eq!(world.app.details(), []);
     }
-    let client = Place::Why(ObjectKind::Client.named("checkout"));
+    let client = Location::Why(ObjectKind::Client.named("checkout"));
     assert!(World::at(client, false).text().contains("only a Walrus cluster has"));
     assert!(World::at(screen(Schemas), false).text().contains("add registry"));
 }

@@ -3,7 +3,7 @@
 use crossterm::event::{KeyCode, KeyEvent};
 use walrus_schema_client::{Decoded, Format, Label, Parsed, Part, Undecoded};
 use walrus_tui::{
-    app::{App, Effect, Message, Place, records::RECORDS_MAX},
+    app::{App, Effect, Location, Message, records::RECORDS_MAX},
     once,
     source::{
         Update,
@@ -123,7 +123,7 @@ fn records_are_forgotten_when_their_screen_is_left() {
             let stops = left.contains(&Effect::StopReading);
             assert_eq!(stops, is_left && !answers, "{keys:?}: what is being read is not wanted");
             assert_eq!(world.app.records.is_none(), is_left, "{keys:?}");
-            assert_eq!(matches!(world.app.place(), Place::Records(_)), !is_left, "{keys:?}");
+            assert_eq!(matches!(world.app.place(), Location::Records(_)), !is_left, "{keys:?}");
             // What comes late is of no use.
             let Some(Effect::Read(reading)) = asked.first() else { panic!("{asked:?}") };
             let late = world.simulated.read(reading);

@@ -12,7 +12,7 @@ use walrus_admin_api::{
 };
 use walrus_tui::{
     app::{
-        App, Message, Place,
+        App, Location, Message,
         dialog::{ChangeResponse, Dialog, Job, Origin, Proposal},
     },
     once,
@@ -126,10 +126,10 @@ fn a_long_plan_begins_with_its_warnings_and_scrolls_to_its_last_change() {
 #[test]
 fn a_few_letters_find_a_screen_or_an_object() {
     for (letters, place) in [
-        ("quo", Place::Screen(Screen::Quotas)),
-        ("storage", Place::Screen(Screen::Storage)),
-        ("invcs", Place::Topic("invoices".to_owned())),
-        ("SRCHIND", Place::Group("search-index".to_owned())),
+        ("quo", Location::Screen(Screen::Quotas)),
+        ("storage", Location::Screen(Screen::Storage)),
+        ("invcs", Location::Topic("invoices".to_owned())),
+        ("SRCHIND", Location::Group("search-index".to_owned())),
     ] {
         let mut console = Console::new();
         console.find(letters);
@@ -143,7 +143,7 @@ fn a_group_in_trouble_has_one_colour_wherever_it_stands_and_no_node_has_it() {
     let warning = console.colours_of("too slowly")[0];
     for screen in ["overview", "topics", "clicks", "groups"] {
         console.find(screen);
-        if let Place::Topic(_) = console.app.place() {
+        if let Location::Topic(_) = console.app.place() {
             // The readers of a topic are on its second tab.
             console.press(KeyCode::Right);
         }

@@ -12,7 +12,7 @@ use walrus_admin_api::playbook::PlaybookList;
 use walrus_recording::{Recorder, file::Writer};
 use walrus_testing::docs;
 use walrus_tui::{
-    app::{App, Effect, Message, Place, Target, abilities::ClusterKind, guard::Guard},
+    app::{App, Effect, Location, Message, Target, abilities::ClusterKind, guard::Guard},
     model::PartitionName,
     once,
     screen::Screen,
@@ -233,7 +233,7 @@ fn every_other_screen_is_as_it_was() {
 #[test]
 fn where_no_playbook_was_run_there_is_how_to_run_one() {
     let (mut app, _, now) = console(2, Theme::default());
-    app.places = vec![Place::Screen(Screen::Playbooks)];
+    app.places = vec![Location::Screen(Screen::Playbooks)];
     let none = PlaybookList { answered_by: NodeId(1), items: Vec::new() };
     app.update(Message::Update(Update::Playbooks(Ok(Arc::new(none)))), now);
     compare("playbooks-none", &mut app);
@@ -353,17 +353,17 @@ fn help_names_every_key() {
 #[test]
 fn the_pictures_of_the_readme_are_what_the_program_writes() {
     let places = [
-        ("overview.svg", Place::Screen(Screen::Overview), ""),
-        ("leases.svg", Place::Screen(Screen::Leases), ""),
-        ("chain.svg", Place::Partition(partition("clicks", 1)), ""),
-        ("records.svg", Place::Screen(Screen::Overview), ":orders\njj"),
-        ("plan.svg", Place::Screen(Screen::Overview), ":drain n2\nn"),
+        ("overview.svg", Location::Screen(Screen::Overview), ""),
+        ("leases.svg", Location::Screen(Screen::Leases), ""),
+        ("chain.svg", Location::Partition(partition("clicks", 1)), ""),
+        ("records.svg", Location::Screen(Screen::Overview), ":orders\njj"),
+        ("plan.svg", Location::Screen(Screen::Overview), ":drain n2\nn"),
     ];
     for (file, place, keys) in places {
         let theme = Theme { colors: Colors::True, ascii: false };
         let mut app = App::new(theme);
-        app.places = vec![Place::Screen(Screen::Topics), place];
-        if matches!(app.place(), Place::Screen(_)) {
+        app.places = vec![Location::Screen(Screen::Topics), place];
+        if matches!(app.place(), Location::Screen(_)) {
             app.places.remove(0);
         }
         let mut simulated = Simulated::new(7, Size::default());
@@ -393,7 +393,7 @@ fn a_recording_of_what_is_made_up_shows_what_the_readme_shows() {
     let mut live = App::new(Theme::default());
     once::play(&mut live, &mut simulated, once::DEMO_SECONDS, Some(&file)).unwrap();
     let mut app = App::new(Theme { colors: Colors::True, ascii: false });
-    app.places = vec![Place::Screen(Screen::Leases)];
+    app.places = vec![Location::Screen(Screen::Leases)];
     app.replay("1".parse().unwrap());
     let mut recording = Replay::open(&path).unwrap();
     once::at(&mut app, &mut recording, Some("12:40:50")).unwrap();

@@ -6,7 +6,7 @@ use crossterm::event::KeyCode;
 use walrus_admin_api::{finding::ObjectKind, follow::SENT_IS_NOT_PROCESSED};
 use walrus_recording::Recorder;
 use walrus_tui::{
-    app::{App, Message, Place},
+    app::{App, Location, Message},
     input::keymap::Key,
     once,
     source::{
@@ -63,7 +63,7 @@ fn the_records_are_as_they_were_after_one_is_followed() {
 fn the_timeline_of_a_selected_instance_is_not_that_of_its_whole_client_id() {
     let (mut app, mut simulated) = console();
     once::press(&mut app, &mut simulated, &keys(":instances topic orders\njH"));
-    let Place::Timeline(object) = app.place() else { panic!("{:?}", app.place()) };
+    let Location::Timeline(object) = app.place() else { panic!("{:?}", app.place()) };
     assert!(object.name.starts_with("refunds@10.0.4."), "{object:?}");
 }
 

@@ -4,7 +4,7 @@ use crossterm::event::{KeyCode, KeyEvent};
 use walrus_admin_api::finding::ObjectKind;
 use walrus_config::topic::ENTRIES;
 use walrus_tui::{
-    app::{App, Effect, Message, Place, records::RECORDS_MAX, topic::ChosenConfig},
+    app::{App, Effect, Location, Message, records::RECORDS_MAX, topic::ChosenConfig},
     format::export::Export,
     input::keymap::Key,
     model::configs::Origin,
@@ -135,10 +135,10 @@ fn the_past_of_a_topic_has_its_partitions_and_the_present_its_records_again() {
 #[test]
 fn the_arrow_keys_go_through_the_tabs_and_back_leaves_the_topic() {
     let mut console = Console::after(":orders\n");
-    for (_, tab) in Place::topic_tabs("orders") {
+    for (_, tab) in Location::topic_tabs("orders") {
         assert_eq!(*console.app.place(), tab);
-        assert_eq!(console.app.records.is_some(), matches!(tab, Place::Topic(_)));
-        if matches!(tab, Place::Topic(_) | Place::Configs(_)) {
+        assert_eq!(console.app.records.is_some(), matches!(tab, Location::Topic(_)));
+        if matches!(tab, Location::Topic(_) | Location::Configs(_)) {
             assert_eq!(console.app.chosen_object(), Some(ObjectKind::Topic.named("orders")));
         }
         console.press("l");

@@ -4,7 +4,7 @@ use crossterm::event::{KeyCode, KeyEvent, KeyModifiers, MouseButton, MouseEvent,
 use walrus_recording::Recorder;
 use walrus_tui::{
     app::{
-        App, Effect, Message, Place, Target,
+        App, Effect, Location, Message, Target,
         guard::{Guard, Refused},
         lists::{Listing, RowOf},
     },
@@ -95,7 +95,7 @@ fn another_cluster_begins_with_nothing_known_and_its_own_lock() {
     let sent = Target { context: Some("prod".into()), is_production: true, ..Target::default() };
     app.set_target(sent);
     assert!(app.model.newest.is_none() && app.past.is_none() && app.tape.last().is_none());
-    assert_eq!(app.place(), &Place::Screen(Screen::Overview));
+    assert_eq!(app.place(), &Location::Screen(Screen::Overview));
     assert!(app.lists.of(Listing::Partitions).filter.is_empty());
     assert_eq!(app.permit().err(), Some(Refused::ReadOnly));
     assert!(once::text(&once::picture(&mut app, (120, 40))).contains("PRODUCTION — prod"));
@@ -147,11 +147,11 @@ fn the_mouse_chooses_opens_orders_and_scrolls_only_where_it_is_taken() {
     let later = |ms: u64| UptimeMs(now.0 + ms);
     point(&mut app, click, 10, 6, later(0));
     point(&mut app, click, 10, 6, later(900));
-    assert_eq!(app.place(), &Place::Screen(Screen::Topics), "too slow for two");
+    assert_eq!(app.place(), &Location::Screen(Screen::Topics), "too slow for two");
     point(&mut app, click, 10, 7, later(1_000));
-    assert_eq!(app.place(), &Place::Screen(Screen::Topics), "another row");
+    assert_eq!(app.place(), &Location::Screen(Screen::Topics), "another row");
     point(&mut app, click, 10, 7, later(1_200));
-    assert!(matches!(app.place(), Place::Topic(_)), "{:?}", app.place());
+    assert!(matches!(app.place(), Location::Topic(_)), "{:?}", app.place());
     point(&mut app, click, 22, 1, later(2_000));
-    assert_eq!(app.place(), &Place::Screen(Screen::Groups), "a tab");
+    assert_eq!(app.place(), &Location::Screen(Screen::Groups), "a tab");
 }

@@ -12,7 +12,7 @@ use crate::{
     app::{App, lists::Listing},
     format::text,
     model::change::Level,
-    place::Place,
+    place::Location,
     screens::{green, objects, panels, why},
     view::{Cell, Column, Line, Page, Panel, Table, Tone, numbers, rest, words},
 };
@@ -105,7 +105,7 @@ fn safe_to_stop(app: &App, broker: &ObservedBroker) -> Cell {
         Some(_) => Cell::state(Level::Warn, "no"),
         None => unknown(),
     };
-    cell.linked(Place::Impact(broker.node))
+    cell.linked(Location::Impact(broker.node))
 }
 
 /// The used and the total bytes of the file system of a directory.

@@ -33,7 +33,7 @@ pub(in crate::screens) fn page<'a>(app: &'a App, observed: &'a Observed) -> Page
 }
 
 /// The gaps that no finding of the verdict has named.
-fn unseen<'a>(observed: &Observed, verdict: &verdict::Verdict) -> Option<Panel<'a>> {
+fn unseen<'a>(observed: &Observed, verdict: &verdict::HealthSummary) -> Option<Panel<'a>> {
     let findings = verdict.facts.iter().filter_map(|fact| fact.finding.as_ref());
     let named: Vec<String> = findings
         .filter(|finding| finding.code == FindingCode::NotVisible)

@@ -15,7 +15,7 @@ use crate::{
     app::{App, lists::Listing},
     format::text,
     model::{Fetched, flow},
-    place::Place,
+    place::Location,
     screens::{self, charts, objects, panels},
     source::Detail,
     view::{Block, Cell, Column, Line, Page, Panel, Table, Window, numbers, rest, words},
@@ -167,7 +167,7 @@ pub(in crate::screens) fn summary<'a>(
     ]);
     if why_no_configs(status).is_none() {
         let configs = Cell::from(screens::topic::own_configs(status));
-        lines.push(Line::fact("configs", configs.linked(Place::Configs(status.topic.clone()))));
+        lines.push(Line::fact("configs", configs.linked(Location::Configs(status.topic.clone()))));
     }
     for reader in screens::flow::readers(app, status) {
         let text = format!("{}  {}", reader.name.text, reader.lag.text);

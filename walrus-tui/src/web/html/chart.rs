@@ -6,7 +6,7 @@ use walrus_admin_api::printable;
 use super::{Frame, cell::class};
 use crate::{
     model::change::Level,
-    place::Place,
+    place::Location,
     source::Moment,
     view::{Chart, Combine, Sampled, Tone},
     web::address::Address,
@@ -88,7 +88,7 @@ pub(super) fn chart(frame: &Frame<'_>, title: &str, chart: &Chart<'_>) -> Markup
 /// Covers the plot, and opens its highest point. For a click, the script puts in the time under the
 /// pointer.
 fn link(frame: &Frame<'_>, title: &str, chart: &Chart<'_>, sampled: &Sampled) -> Markup {
-    let place = Place::Moment(Moment { of: chart.of.clone(), at: chart.peak(sampled) });
+    let place = Location::Moment(Moment { of: chart.of.clone(), at: chart.peak(sampled) });
     let address = Address { at: String::new(), ..frame.address.to(place) };
     html! {
         @if !frame.is_recording {

@@ -101,7 +101,7 @@ pub(in crate::web) fn editor(draft: &Draft, mistakes: &[String], back: &Address)
 }
 
 /// A plan that waits for its confirmation.
-pub(in crate::web) struct Plan<'a> {
+pub(in crate::web) struct PendingPlan<'a> {
     pub(in crate::web) proposal: &'a Proposal,
     /// `None` if it cannot be carried out.
     pub(in crate::web) id: Option<Uuid>,
@@ -114,7 +114,7 @@ pub(in crate::web) struct Plan<'a> {
     pub(in crate::web) cluster: Option<&'a str>,
 }
 
-pub(in crate::web) fn plan(plan: &Plan<'_>, back: &Address) -> Markup {
+pub(in crate::web) fn plan(plan: &PendingPlan<'_>, back: &Address) -> Markup {
     let Proposal { verb, subject, notes, preview, details, command, .. } = plan.proposal;
     let class = if preview.danger == Danger::Severe { "danger" } else { "primary" };
     html! {

@@ -20,7 +20,9 @@ use walrus_admin_api::printable;
 
 pub(super) use self::table::PAGE_ROWS;
 use super::{address::Address, prefix, visitor::Visitor};
-use crate::{app::App, model::verdict, place::Place, screen::Screen, screens::status, view::Cell};
+use crate::{
+    app::App, model::verdict, place::Location, screen::Screen, screens::status, view::Cell,
+};
 
 /// How often the script of a page asks for it again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -109,7 +111,7 @@ pub(super) fn page(frame: &Frame<'_>, main: &Markup) -> Markup {
 fn top(frame: &Frame<'_>) -> Markup {
     let app = frame.app;
     let verdict = verdict::verdict(&app.model, app.now);
-    let home = frame.address.to(Place::Screen(Screen::Overview));
+    let home = frame.address.to(Location::Screen(Screen::Overview));
     let (level, connection) = status::connection(app);
     let third = if app.kind().is_kafka() { "broker" } else { "setting" };
     html! {
@@ -133,7 +135,7 @@ fn top(frame: &Frame<'_>) -> Markup {
             }
             button #theme type="button" data-keep { "Light/dark" }
             @if let Some(user) = frame.user {
-                a.user href=(Address::of(Place::Screen(Screen::Whoami))) title="Your user groups, role and ACLs" { (printable(user)) }
+                a.user href=(Address::of(Location::Screen(Screen::Whoami))) title="Your user groups, role and ACLs" { (printable(user)) }
                 form method="post" action="/logout" { button { "Log out" } }
             }
         }
@@ -144,7 +146,7 @@ fn top(frame: &Frame<'_>) -> Markup {
 fn cluster(frame: &Frame<'_>) -> Markup {
     let app = frame.app;
     let name = printable(status::cluster_name(app).unwrap_or_default());
-    let screen = Address::of(Place::Screen(app.screen()));
+    let screen = Address::of(Location::Screen(app.screen()));
     let current = app.target.context.as_ref();
     html! {
         @if app.has_other_context() || (current.is_some() && frame.first_endpoint.is_some()) {
@@ -169,7 +171,7 @@ fn tabs(frame: &Frame<'_>) -> Markup {
     let current = frame.app.screen();
     let (tabs, current_tab) = frame.app.tabs();
     let screens = tabs[current_tab].screens;
-    let link = |screen: Screen| frame.address.to(Place::Screen(screen));
+    let link = |screen: Screen| frame.address.to(Location::Screen(screen));
     html! {
         nav.tabs aria-label="Tabs" {
             @for (at, tab) in tabs.iter().enumerate() {

@@ -10,7 +10,7 @@ use super::{
 use crate::{
     format::text,
     model::PartitionName,
-    place::Place,
+    place::Location,
     view::{Field, FieldState, Holding, Lanes, Span, Stream},
 };
 
@@ -108,7 +108,7 @@ pub(super) fn map(frame: &Frame<'_>, fields: &[Field<'_>]) -> Markup {
             @for field in fields {
                 @let name = PartitionName { topic: field.topic.to_owned(), partition: field.partition };
                 a.(class(field.tone)).changed[field.state == FieldState::Changed].leaderless[field.state == FieldState::Leaderless]
-                    tabindex="-1" title=(printable(&name.to_string())) href=(frame.address.to(Place::Partition(name))) {}
+                    tabindex="-1" title=(printable(&name.to_string())) href=(frame.address.to(Location::Partition(name))) {}
             }
         }
     }

@@ -6,7 +6,7 @@ use super::Frame;
 use crate::{
     app::charts::{RANGES, range_title},
     input::keymap::Action,
-    place::{Link, Place},
+    place::{Link, Location},
     screen::Screen,
     source::{Moment, tape::Direction},
     web::address::Address,
@@ -17,9 +17,9 @@ const SNAPSHOTS_KEPT_MS: u64 = 86_400_000;
 
 pub(super) fn choices(frame: &Frame<'_>) -> Markup {
     let app = frame.app;
-    let is_moment = matches!(app.place(), Place::Moment(_));
+    let is_moment = matches!(app.place(), Location::Moment(_));
     html! {
-        @if let Place::Moment(moment) = app.place() { (around(frame, moment)) }
+        @if let Location::Moment(moment) = app.place() { (around(frame, moment)) }
         @if app.chart_subject().is_some() && app.kind().has_key(Action::Range) {
             nav.choices.ranges aria-label="Range of the charts" {
                 span.dim { "Charts of" }
@@ -36,11 +36,11 @@ fn around(frame: &Frame<'_>, moment: &Moment) -> Markup {
     let app = frame.app;
     let beside = |way| {
         let at = app.beside_moment(moment, way);
-        frame.address.to(Place::Moment(Moment { at, of: moment.of.clone() }))
+        frame.address.to(Location::Moment(Moment { at, of: moment.of.clone() }))
     };
     let object = match &moment.of {
         Some(object) => Link::to(object.kind, &object.name),
-        None => Place::Screen(Screen::Overview).into(),
+        None => Location::Screen(Screen::Overview).into(),
     };
     let now = app.wall_now().unwrap_or(moment.at);
     html! {

@@ -9,7 +9,7 @@ use crate::{
         record,
         tree::{Kind, Node},
     },
-    place::{Link, Place, Subject},
+    place::{Link, Location, Subject},
     source::latest::{Item, Payload},
     web::address::Address,
 };
@@ -52,7 +52,7 @@ pub(super) fn record(frame: &Frame<'_>, item: &Item, format: Format) -> Markup {
 
 fn schema_link(payload: &Payload) -> Option<Link> {
     let label = payload.label.as_ref()?;
-    let place = Place::Versions(Subject::named(label.subject.clone()?));
+    let place = Location::Versions(Subject::named(label.subject.clone()?));
     Some(Link { row: label.version.map(|version| version.to_string()), ..place.into() })
 }
 

@@ -13,7 +13,7 @@ use crate::{
     app::{lists::Listing, menu::MenuItem},
     input::keymap::Action,
     model::PartitionName,
-    place::{Link, Place},
+    place::{Link, Location},
     screen::Screen,
     screens,
     source::TraceName,
@@ -49,13 +49,13 @@ fn heading(frame: &Frame<'_>) -> Markup {
     let place = &frame.address.link.place;
     let kind = frame.app.kind();
     let mut path = Vec::new();
-    if !matches!(place, Place::Screen(_)) {
-        path.push(Place::Screen(place.screen()));
+    if !matches!(place, Location::Screen(_)) {
+        path.push(Location::Screen(place.screen()));
     }
-    if let Place::Partition(name) | Place::Records(name) = place {
-        path.push(Place::Topic(name.topic.clone()));
+    if let Location::Partition(name) | Location::Records(name) = place {
+        path.push(Location::Topic(name.topic.clone()));
     }
-    let has_bundle = matches!(place, Place::Screen(Screen::Overview | Screen::Operations))
+    let has_bundle = matches!(place, Location::Screen(Screen::Overview | Screen::Operations))
         && frame.app.past.is_none()
         && kind.has_key(Action::Bundle);
     html! {
@@ -65,7 +65,7 @@ fn heading(frame: &Frame<'_>) -> Markup {
                 (printable(&kind.title(place)))
             }
             @if has_bundle { a.button.bundle href=(forms::plan_url("bundle", frame.address)) { "Download a bundle…" } }
-            @if !matches!(place, Place::Records(_) | Place::Moment(_)) { (time(frame)) }
+            @if !matches!(place, Location::Records(_) | Location::Moment(_)) { (time(frame)) }
         }
         (topic::tabs(frame))
     }
@@ -128,20 +128,20 @@ fn filter(frame: &Frame<'_>) -> Markup {
 }
 
 /// The records of the selected partition or topic, unless a tab leads to them.
-fn readable(frame: &Frame<'_>) -> Option<Place> {
+fn readable(frame: &Frame<'_>) -> Option<Location> {
     match frame.app.place() {
         _ if frame.app.past.is_some() || frame.is_recording => None,
-        Place::Screen(Screen::Overview) => None,
-        _ => frame.app.chosen_partition().map(Place::Records).or_else(|| {
+        Location::Screen(Screen::Overview) => None,
+        _ => frame.app.chosen_partition().map(Location::Records).or_else(|| {
             let topic =
                 frame.app.chosen_object().filter(|object| object.kind == ObjectKind::Topic)?;
-            Some(Place::Topic(topic.name)).filter(|records| !is_tab(frame, records))
+            Some(Location::Topic(topic.name)).filter(|records| !is_tab(frame, records))
         }),
     }
 }
 
 /// Whether a place is among the tabs of the page, so that it needs no button.
-fn is_tab(frame: &Frame<'_>, place: &Place) -> bool {
+fn is_tab(frame: &Frame<'_>, place: &Location) -> bool {
     place.topic_of_tab().is_some() && place.topic_of_tab() == frame.app.place().topic_of_tab()
 }
 
@@ -158,7 +158,9 @@ fn actions(frame: &Frame<'_>) -> Markup {
     let address = frame.address;
     let has_selection = !matches!(
         app.place(),
-        Place::Screen(Screen::Overview | Screen::Timeline) | Place::Records(_) | Place::Moment(_)
+        Location::Screen(Screen::Overview | Screen::Timeline)
+            | Location::Records(_)
+            | Location::Moment(_)
     );
     let object = if has_selection { app.chosen_object() } else { None };
     let node = object
@@ -166,11 +168,11 @@ fn actions(frame: &Frame<'_>) -> Markup {
         .filter(|object| object.kind == ObjectKind::Node)
         .and_then(|node| node.name.parse().ok());
     let may_change = app.past.is_none();
-    let shows_impact = matches!(app.place(), Place::Impact(_));
+    let shows_impact = matches!(app.place(), Location::Impact(_));
     let node_to_check = if may_change && !shows_impact { node } else { None };
     let next_record = if has_selection && may_change { app.next_record() } else { None };
     let records = if has_selection { readable(frame) } else { None };
-    let has_actions = has_selection || matches!(app.place(), Place::Records(_));
+    let has_actions = has_selection || matches!(app.place(), Location::Records(_));
     // New records arrive all the time, so the way back names the one that is selected now.
     let back = match app.chosen_record() {
         Some(record) => &address.selecting(Some(format!("{}/{}", record.partition, record.offset))),
@@ -184,13 +186,13 @@ fn actions(frame: &Frame<'_>) -> Markup {
     let (first, rest) = items.split_at(shown);
     html! {
         .actions role="group" aria-label="Actions" {
-            @if let Some(object) = &object && !is_tab(frame, &Place::Why(object.clone())) {
+            @if let Some(object) = &object && !is_tab(frame, &Location::Why(object.clone())) {
                 strong { (printable(&object.name)) }
-                @if !matches!(app.place(), Place::Why(_)) && may_change {
-                    a.button href=(address.to(Place::Why(object.clone()))) { "Why is it so?" }
+                @if !matches!(app.place(), Location::Why(_)) && may_change {
+                    a.button href=(address.to(Location::Why(object.clone()))) { "Why is it so?" }
                 }
             }
-            @if let Some(node) = node_to_check { a.button href=(address.to(Place::Impact(node))) { "Safe to stop?" } }
+            @if let Some(node) = node_to_check { a.button href=(address.to(Location::Impact(node))) { "Safe to stop?" } }
             @if let Some(at) = next_record {
                 a.button href=(Address::of(Link::record(PartitionName { topic: at.topic, partition: at.partition }, at.offset.0))) { "Its next record" }
             } @else if let Some(records) = records {
@@ -210,22 +212,22 @@ fn actions(frame: &Frame<'_>) -> Markup {
 }
 
 /// The pages about the past of the selected object or record, each with the name of its button.
-fn stories(frame: &Frame<'_>, has_selection: bool) -> Vec<(Place, &'static str)> {
+fn stories(frame: &Frame<'_>, has_selection: bool) -> Vec<(Location, &'static str)> {
     let app = frame.app;
     let mut all = Vec::new();
     if has_selection && let Some(subject) = app.subject() {
-        all.push((Place::Timeline(subject.clone()), "Timeline"));
+        all.push((Location::Timeline(subject.clone()), "Timeline"));
         if subject.kind != ObjectKind::Node && app.instances().is_none() {
-            all.push((Place::instances(Some(subject)), "Instances"));
+            all.push((Location::instances(Some(subject)), "Instances"));
         }
     }
     match (app.place(), app.trace_place()) {
         _ if app.past.is_some() => {}
-        (Place::Trace(name), _) => {
+        (Location::Trace(name), _) => {
             let next = TraceName { run: name.run.wrapping_add(1), ..name.clone() };
-            all.push((Place::Trace(next), "Trace again"));
+            all.push((Location::Trace(next), "Trace again"));
         }
-        (_, Some(place @ Place::Followed(_))) => all.push((place, "Who got this record?")),
+        (_, Some(place @ Location::Followed(_))) => all.push((place, "Who got this record?")),
         (_, Some(place)) if has_selection => all.push((place, "Trace")),
         _ => {}
     }

@@ -7,7 +7,7 @@ use super::{Frame, PAGE_ROWS};
 use crate::{
     app::records::{Records, Scope},
     format::export::Export,
-    place::{Link, Place},
+    place::{Link, Location},
     screens,
     source::{latest::PAGE_OFFSETS, query::QueryFields},
     web::{address::Address, http::url},
@@ -19,12 +19,12 @@ const TIMES: [&str; 4] = ["5m", "1h", "1d", "7d"];
 pub(super) fn tabs(frame: &Frame<'_>) -> Markup {
     let place = &frame.address.link.place;
     let topic = match place {
-        Place::Records(name) => Some(name.topic.as_str()),
+        Location::Records(name) => Some(name.topic.as_str()),
         _ => place.topic_of_tab(),
     };
     let Some(topic) = topic else { return html! {} };
     let current =
-        if let Place::Records(_) = place { &Place::Topic(topic.to_owned()) } else { place };
+        if let Location::Records(_) = place { &Location::Topic(topic.to_owned()) } else { place };
     html! {
         nav.topic-tabs aria-label="Tabs of the topic" {
             @for (title, tab) in frame.app.kind().topic_tabs(topic) {
@@ -43,12 +43,12 @@ pub(super) fn search(frame: &Frame<'_>) -> Markup {
     }
     let mut fields = QueryFields::of(address.link.find.as_deref().unwrap_or_default());
     let topic = match &address.link.place {
-        Place::Topic(topic) => Place::Topic(topic.clone()),
-        Place::Records(name) => {
+        Location::Topic(topic) => Location::Topic(topic.clone()),
+        Location::Records(name) => {
             if address.link.find.is_none() || fields.from.parse::<u64>().is_ok() {
                 fields.partition = name.partition.to_string();
             }
-            Place::Topic(name.topic.clone())
+            Location::Topic(name.topic.clone())
         }
         _ => return html! {},
     };
