@@ -1,9 +1,11 @@
 //! Reads the entries one by one, counts them, and writes the items to sort.
 
+mod entries;
+
 use std::ops::Range;
 
 use super::{
-    clients::{Clients, PartitionKey, Reader, Topic, Writer},
+    clients::{Clients, PartitionKey, Topic},
     cuts::{Cut, Cuts, Restore},
     error::{EntryError, Refusal},
     event::{self, Event, When},
@@ -11,14 +13,14 @@ use super::{
     partitions::{Partitions, below},
     queues::{QueueEvent, Queues},
     records::{self, What},
-    schemas::{SchemaEvent, Schemas},
+    schemas::Schemas,
     sort::Sorter,
     sparse::{Input, Sent, Sparse},
     tally::Tally,
-    transactions::{Read, Transaction, Transactions},
+    transactions::{Read, Transactions},
 };
 use crate::{
-    entry::{Entry, InQueue, Promise, Span, Undecided},
+    entry::{InQueue, Promise, Span, Undecided},
     verdict::{Kind, Seen},
 };
 
@@ -39,69 +41,6 @@ pub(super) struct Intake {
 }
 
 impl Intake {
-    pub(super) fn push(&mut self, entry: Entry) -> Result<(), Refusal> {
-        self.seen.lines += 1;
-        match entry {
-            Entry::Writer { id, workload, topic, promise, .. } => {
-                let topic = self.clients.topic(&topic)?;
-                self.seen.writers += 1;
-                Ok(self.clients.add_writer(Writer { id, workload, topic, promise })?)
-            }
-            Entry::Reader { id, workload, topic, group, last, .. } => {
-                let topic = self.clients.topic(&topic)?;
-                let group = group.map(|group| self.clients.group(&group)).transpose()?;
-                self.seen.readers += 1;
-                Ok(self.clients.add_reader(Reader { id, workload, topic, group, last })?)
-            }
-            Entry::Acked { t, span, o } => self.outcome(What::Acked, t, span, o),
-            Entry::Refused { t, span, .. } => self.outcome(What::Refused, t, span, None),
-            Entry::Unknown { t, span, .. } => self.outcome(What::Unknown, t, span, None),
-            Entry::Read { t, r, span, o } => self.read(t, r, span, o),
-            Entry::Foreign { t, r, p, o } => self.foreign(t, r, p, o),
-            Entry::Starts { t, r, p, o } => self.starts(t, r, p, o),
-            Entry::Lost { t, r, p } => {
-                let (reader, when, _) = self.when(t, r, p)?;
-                Ok(self.joined.lose(&mut self.events, reader, when.place)?)
-            }
-            Entry::Stops { t, r, p } => self.stops(t, r, p),
-            Entry::Bounds { t, r, p, start, end, asked } => self.bounds(t, r, p, start..end, asked),
-            Entry::Committed { t, r, p, o, asked } => self.committed(t, r, p, o, asked),
-            Entry::Fetched { t, r, p, o, asked } => self.fetched(t, r, p, o, asked),
-            Entry::Restored { t, topic, p, start, end, safe_until, lost_at } => {
-                let place = self.place(&topic, p)?;
-                self.restored(t, place, start..end, safe_until, lost_at)
-            }
-            Entry::Cut { t, topic, p, from, to, undecided } => {
-                let place = self.place(&topic, p)?;
-                self.cut(t, place, from, to, undecided)
-            }
-            Entry::Forked { topic, source, .. } => Ok(self.clients.add_fork(topic, &source)?),
-            Entry::Retained { topic, .. } => self.retained(&topic),
-            Entry::Stuck { t, r, p, o } => self.stuck(t, r, p, o),
-            Entry::Blocked { t, topic, p, why } => self.blocked(t, &topic, p, &why),
-            Entry::Committing { t, x } => Ok(self.transactions.committing(x, t)?),
-            Entry::Transaction { t, x, topic, p, ending, records, inputs } => {
-                let place = self.place(&topic, p)?;
-                self.seen.transactions += 1;
-                Ok(self.transactions.add(x, Transaction { t, ending, records, inputs, place })?)
-            }
-            Entry::ReadCommitted { t, r, p, o, x, n } => self.read_committed(t, r, p, o, (x, n)),
-            Entry::Sparse { topic, tombstone_ms, .. } => self.declare_sparse(&topic, tombstone_ms),
-            Entry::Uncommitted { r, .. } => self.reads_uncommitted(r),
-            Entry::Sent { t, span, k, tombstone, x } => {
-                self.sent(span, Sent { t, key: k, is_tombstone: tombstone, transaction: x })
-            }
-            Entry::Queue { t, asked, r, p, o, what } => self.in_queue(asked..t, r, p, o, what),
-            Entry::Schema { t, topic, p, id, what } => {
-                let place = self.place(&topic, p)?;
-                Ok(self.schemas.add(id, SchemaEvent { t, place, what })?)
-            }
-            Entry::Consumed { t, r, p, o, x } => self.consumed(t, r, p, o, x),
-            Entry::Unanswered { r, .. } => self.queue(r).map(|queue| queue.unanswered += 1),
-            Entry::Emptied { r, .. } => self.queue(r).map(|queue| queue.emptied = true),
-        }
-    }
-
     fn place(&mut self, topic: &str, partition: i32) -> Result<PartitionKey, Refusal> {
         Ok(PartitionKey::new(self.clients.topic(topic)?, partition))
     }
@@ -111,30 +50,31 @@ impl Intake {
         Ok(())
     }
 
-    fn reads_uncommitted(&mut self, r: u64) -> Result<(), Refusal> {
-        let (reader, _) = self.clients.reader(r)?;
+    fn reads_uncommitted(&mut self, reader_id: u64) -> Result<(), Refusal> {
+        let (reader, _) = self.clients.reader(reader_id)?;
         self.sparse.reads_uncommitted(reader);
         Ok(())
     }
 
     fn restored(
         &mut self,
-        t: u64,
+        time: u64,
         place: PartitionKey,
         kept: Range<i64>,
         safe_until: u64,
         lost_at: Option<u64>,
     ) -> Result<(), Refusal> {
-        let lost_at = lost_at.unwrap_or(t);
+        let lost_at = lost_at.unwrap_or(time);
         let restore = Some(Restore { start: offset(kept.start)?, safe_until, lost_at });
-        let cut = Cut { t, from: offset(kept.end)?, to: None, undecided: Undecided::Any, restore };
+        let cut =
+            Cut { t: time, from: offset(kept.end)?, to: None, undecided: Undecided::Any, restore };
         self.seen.cuts += 1;
         Ok(self.cuts.add(place, cut)?)
     }
 
     fn cut(
         &mut self,
-        t: u64,
+        time: u64,
         place: PartitionKey,
         from: i64,
         to: Option<i64>,
@@ -146,7 +86,9 @@ impl Intake {
             self.sparse.declare(place.topic(), None);
         }
         self.seen.cuts += 1;
-        Ok(self.cuts.add(place, Cut { t, from: offset(from)?, to, undecided, restore: None })?)
+        Ok(self
+            .cuts
+            .add(place, Cut { t: time, from: offset(from)?, to, undecided, restore: None })?)
     }
 
     fn retained(&mut self, topic: &str) -> Result<(), Refusal> {
@@ -155,26 +97,38 @@ impl Intake {
         Ok(())
     }
 
-    fn stuck(&mut self, t: u64, r: u64, p: i32, o: i64) -> Result<(), Refusal> {
-        let (reader, when, _) = self.when(t, r, p)?;
+    fn stuck(
+        &mut self,
+        time: u64,
+        reader_id: u64,
+        partition: i32,
+        raw_offset: i64,
+    ) -> Result<(), Refusal> {
+        let (reader, when, _) = self.when(time, reader_id, partition)?;
         self.tally.add(&self.clients, Kind::Unreadable, when.place, 1, || {
             let who = self.clients.who_reads(reader);
-            (Some(t), Some(o), format!("{who} has waited in vain for the next record"))
+            (Some(time), Some(raw_offset), format!("{who} has waited in vain for the next record"))
         });
         Ok(())
     }
 
-    fn blocked(&mut self, t: u64, topic: &str, p: i32, why: &str) -> Result<(), Refusal> {
-        let place = self.place(topic, p)?;
+    fn blocked(
+        &mut self,
+        time: u64,
+        topic: &str,
+        partition: i32,
+        why: &str,
+    ) -> Result<(), Refusal> {
+        let place = self.place(topic, partition)?;
         self.tally.add(&self.clients, Kind::Unwritable, place, 1, || {
-            (Some(t), None, format!("new producers have tried in vain to write: {why}"))
+            (Some(time), None, format!("new producers have tried in vain to write: {why}"))
         });
         Ok(())
     }
 
     /// The topic of a reader of the text protocol.
-    fn queue(&mut self, r: u64) -> Result<&mut Topic, Refusal> {
-        let (_, reader) = self.clients.reader(r)?;
+    fn queue(&mut self, reader_id: u64) -> Result<&mut Topic, Refusal> {
+        let (_, reader) = self.clients.reader(reader_id)?;
         let topic = reader.topic;
         Ok(&mut self.clients.topics[topic as usize])
     }
@@ -189,15 +143,16 @@ impl Intake {
     fn in_queue(
         &mut self,
         during: Range<u64>,
-        r: u64,
-        p: i32,
-        o: i64,
+        reader_id: u64,
+        partition: i32,
+        raw_offset: i64,
         what: InQueue,
     ) -> Result<(), Refusal> {
-        let (reader, When { place, t, .. }, _) = self.when(during.end, r, p)?;
-        let left = self.cuts.after(place, t);
+        let (reader, When { place, t: time, .. }, _) =
+            self.when(during.end, reader_id, partition)?;
+        let left = self.cuts.after(place, time);
         // A cut lowers the start of a queue to the new end, and the offsets behind it are new.
-        let at = offset(o)?.min(left.end);
+        let at = offset(raw_offset)?.min(left.end);
         let is_cut_off = at == left.end && what != InQueue::Start;
         // A restore may lose any acknowledgement from before it.
         let may_be_forgotten = left.may_lose_positions() && what != InQueue::Finishing;
@@ -206,82 +161,92 @@ impl Intake {
         }
         if let InQueue::Acquired { writer, seq, .. } = what {
             self.seen.acquired += 1;
-            let span = Span { writer, partition: p, seq, count: 1 };
+            let span = Span { writer, partition, seq, count: 1 };
             let writer = self.clients.writer(writer)?;
             checked(span, None)?;
-            self.sparse.read(place, writer, span, t, at, reader)?;
-            records::add(&mut self.records, writer, span, What::Read, Some(at), t)?;
+            self.sparse.read(place, writer, span, time, at, reader)?;
+            records::add(&mut self.records, writer, span, What::Read, Some(at), time)?;
         }
         let group = self.clients.readers[reader as usize].group;
         Ok(self.queues.add(group, place, at, QueueEvent { during, what })?)
     }
 
-    fn consumed(&mut self, t: u64, r: u64, p: i32, o: i64, x: u64) -> Result<(), Refusal> {
-        let (reader, when, _) = self.when(t, r, p)?;
-        let offset = offset(o)?;
+    fn consumed(
+        &mut self,
+        time: u64,
+        reader_id: u64,
+        partition: i32,
+        raw_offset: i64,
+        transaction: u64,
+    ) -> Result<(), Refusal> {
+        let (reader, when, _) = self.when(time, reader_id, partition)?;
+        let offset = offset(raw_offset)?;
         // A cut gives this offset to a new record, which another transaction may consume.
-        if offset >= self.cuts.after(when.place, t).end {
+        if offset >= self.cuts.after(when.place, time).end {
             return Ok(());
         }
-        Ok(self.sparse.input(Input { t, reader, at: (when.place, offset), transaction: x })?)
+        Ok(self.sparse.input(Input { t: time, reader, at: (when.place, offset), transaction })?)
     }
 
     fn bounds(
         &mut self,
-        t: u64,
-        r: u64,
-        p: i32,
+        time: u64,
+        reader_id: u64,
+        partition: i32,
         offsets: Range<i64>,
         asked: Option<u64>,
     ) -> Result<(), Refusal> {
         self.seen.bounds += 1;
-        let (reader, when, _) = self.when(t, r, p)?;
-        let left = self.cuts.after(when.place, t);
+        let (reader, when, _) = self.when(time, reader_id, partition)?;
+        let left = self.cuts.after(when.place, time);
         let start = offset(offsets.start)?.min(left.start);
         let end = offset(offsets.end)?.min(left.end);
-        self.check_log_start(t, when.place, start);
+        self.check_log_start(time, when.place, start);
         let partition = self.partitions.at(when.place);
         partition.log_start = partition.log_start.max(start);
         Ok(event::write(&mut self.events, when, reader, Event::Bounds { start, end, asked })?)
     }
 
     /// In a topic without retention only a plan may raise the log start offset.
-    fn check_log_start(&mut self, t: u64, place: PartitionKey, start: u64) {
+    fn check_log_start(&mut self, time: u64, place: PartitionKey, start: u64) {
         // The offsets before a start that was seen earlier are already reported.
         let seen = self.partitions.get(place).log_start;
-        let accounted = seen.max(self.cuts.start_max(place, t));
+        let accounted = seen.max(self.cuts.start_max(place, time));
         if start > accounted {
             self.tally.add(&self.clients, Kind::Lost, place, start - accounted, || {
                 let what = format!("the log starts at {start}, and no plan has given up that much");
-                (Some(t), i64::try_from(accounted).ok(), what)
+                (Some(time), i64::try_from(accounted).ok(), what)
             });
         }
     }
 
     fn committed(
         &mut self,
-        t: u64,
-        r: u64,
-        p: i32,
-        o: i64,
+        time: u64,
+        reader_id: u64,
+        partition: i32,
+        raw_offset: i64,
         asked: Option<u64>,
     ) -> Result<(), Refusal> {
         self.seen.commits += 1;
-        let offset = offset(o)?;
-        self.commit(t, r, p, |end| Event::Committed { offset: offset.min(end), asked })
+        let offset = offset(raw_offset)?;
+        self.commit(time, reader_id, partition, |end| Event::Committed {
+            offset: offset.min(end),
+            asked,
+        })
     }
 
     fn fetched(
         &mut self,
-        t: u64,
-        r: u64,
-        p: i32,
-        o: Option<i64>,
+        time: u64,
+        reader_id: u64,
+        partition: i32,
+        raw_offset: Option<i64>,
         asked: Option<u64>,
     ) -> Result<(), Refusal> {
         self.seen.commits_fetched += 1;
-        let fetched = o.map(offset).transpose()?;
-        self.commit(t, r, p, |end| Event::Fetched {
+        let fetched = raw_offset.map(offset).transpose()?;
+        self.commit(time, reader_id, partition, |end| Event::Fetched {
             offset: fetched.map(|offset| offset.min(end)),
             asked,
         })
@@ -291,14 +256,14 @@ impl Intake {
     /// `event` gets that end.
     fn commit(
         &mut self,
-        t: u64,
-        r: u64,
-        p: i32,
+        time: u64,
+        reader_id: u64,
+        partition: i32,
         event: impl FnOnce(u64) -> Event,
     ) -> Result<(), Refusal> {
-        let (reader, when, _) = self.when(t, r, p)?;
-        let left = self.cuts.after(when.place, t);
-        if t <= left.positions_until {
+        let (reader, when, _) = self.when(time, reader_id, partition)?;
+        let left = self.cuts.after(when.place, time);
+        if time <= left.positions_until {
             event::write(&mut self.events, when, reader, event(left.end))?;
         }
         Ok(())
@@ -308,11 +273,11 @@ impl Intake {
     fn outcome(
         &mut self,
         what: What,
-        t: u64,
+        time: u64,
         mut span: Span,
-        o: Option<i64>,
+        raw_offset: Option<i64>,
     ) -> Result<(), Refusal> {
-        let offset = checked(span, o)?;
+        let offset = checked(span, raw_offset)?;
         let (number, writer) = self.clients.declared_writer(span.writer)?;
         let topic = writer.topic;
         let promise = writer.promise;
@@ -327,11 +292,11 @@ impl Intake {
         }
         self.partitions.at(place).is_written = true;
         if let Some(offset) = offset {
-            self.sparse.note_taken(&self.cuts, place, number, span, t, offset)?;
-            let cut_off = self.cut_off(place, span, t, offset);
+            self.sparse.note_taken(&self.cuts, place, number, span, time, offset)?;
+            let cut_off = self.cut_off(place, span, time, offset);
             if cut_off.count > 0 {
                 self.seen.lost_as_allowed += cut_off.count;
-                records::add(&mut self.records, number, cut_off, What::CutOff, None, t)?;
+                records::add(&mut self.records, number, cut_off, What::CutOff, None, time)?;
                 span.count -= cut_off.count;
                 if span.count == 0 {
                     return Ok(());
@@ -339,30 +304,36 @@ impl Intake {
             }
         }
         if what == What::Acked && promise != Promise::Weak {
-            self.sparse.acked(place, number, span, t, offset)?;
+            self.sparse.acked(place, number, span, time, offset)?;
         }
         if promise != Promise::Weak
             && let Some(offset) = offset
         {
-            let when = When { place, t, line: self.seen.lines };
+            let when = When { place, t: time, line: self.seen.lines };
             self.joined.acked(&mut self.events, when, offset + span.count)?;
         }
-        Ok(records::add(&mut self.records, number, span, what, offset, t)?)
+        Ok(records::add(&mut self.records, number, span, what, offset, time)?)
     }
 
     /// The last records of a span that later cuts are allowed to take. The span was acknowledged at
-    /// the time `t`, from the offset `first` on.
-    fn cut_off(&self, place: PartitionKey, span: Span, t: u64, first: u64) -> Span {
-        let left = self.cuts.after(place, t);
+    /// the time `time`, from the offset `first` on.
+    fn cut_off(&self, place: PartitionKey, span: Span, time: u64, first: u64) -> Span {
+        let left = self.cuts.after(place, time);
         // The bucket was said to have these records, so they count as lost beyond the cut.
-        let is_promised = t <= left.records_until;
+        let is_promised = time <= left.records_until;
         let kept = if is_promised { span.count } else { below(first, span.count, left.end) };
         Span { seq: span.seq + kept, count: span.count - kept, ..span }
     }
 
-    fn read(&mut self, t: u64, r: u64, mut span: Span, o: Option<i64>) -> Result<(), Refusal> {
-        let offset = checked(span, o)?;
-        let (reader, when, last) = self.when(t, r, span.partition)?;
+    fn read(
+        &mut self,
+        time: u64,
+        reader_id: u64,
+        mut span: Span,
+        raw_offset: Option<i64>,
+    ) -> Result<(), Refusal> {
+        let offset = checked(span, raw_offset)?;
+        let (reader, when, last) = self.when(time, reader_id, span.partition)?;
         let what = match offset {
             Some(_) if last => What::ReadBack,
             Some(_) => What::Read,
@@ -374,7 +345,7 @@ impl Intake {
             _ => self.seen.delivered += span.count,
         }
         if let Some(offset) = offset {
-            span.count = below(offset, span.count, self.cuts.after(when.place, t).end);
+            span.count = below(offset, span.count, self.cuts.after(when.place, time).end);
             if span.count == 0 {
                 return Ok(());
             }
@@ -386,70 +357,94 @@ impl Intake {
         }
         let writer = self.clients.writer(span.writer)?;
         if let Some(offset) = offset {
-            self.sparse.read(when.place, writer, span, t, offset, reader)?;
+            self.sparse.read(when.place, writer, span, time, offset, reader)?;
         }
         let known = &self.clients.writers[writer as usize];
         let is_known = known.as_ref().map(|writer| writer.topic == when.place.topic());
         if is_known != Some(true) {
             // The writer may be declared in a later file.
-            self.clients.strangers.add(writer, when.place, t, offset, span.count);
+            self.clients.strangers.add(writer, when.place, time, offset, span.count);
         }
         if is_known != Some(false) {
-            records::add(&mut self.records, writer, span, what, offset, t)?;
+            records::add(&mut self.records, writer, span, what, offset, time)?;
         }
         Ok(())
     }
 
     fn read_committed(
         &mut self,
-        t: u64,
-        r: u64,
-        p: i32,
-        o: i64,
-        record: (u64, u64),
+        time: u64,
+        reader_id: u64,
+        partition: i32,
+        raw_offset: i64,
+        transaction: u64,
+        index: u64,
     ) -> Result<(), Refusal> {
-        offset(o)?;
-        let (reader, when, last) = self.when(t, r, p)?;
+        offset(raw_offset)?;
+        let (reader, when, last) = self.when(time, reader_id, partition)?;
         if last {
             self.seen.read_back += 1;
         } else {
             self.seen.read += 1;
         }
-        Ok(self.transactions.read(Read { t, reader, at: (when.place, o), record })?)
+        let record = (transaction, index);
+        Ok(self.transactions.read(Read {
+            t: time,
+            reader,
+            at: (when.place, raw_offset),
+            record,
+        })?)
     }
 
-    fn foreign(&mut self, t: u64, r: u64, p: i32, o: i64) -> Result<(), Refusal> {
-        let (reader, when, _) = self.when(t, r, p)?;
+    fn foreign(
+        &mut self,
+        time: u64,
+        reader_id: u64,
+        partition: i32,
+        raw_offset: i64,
+    ) -> Result<(), Refusal> {
+        let (reader, when, _) = self.when(time, reader_id, partition)?;
         // The text protocol returns no offsets.
-        if let Ok(from) = u64::try_from(o) {
+        if let Ok(from) = u64::try_from(raw_offset) {
             self.joined.read(&mut self.events, when, reader, from, from + 1)?;
         }
         self.tally.add(&self.clients, Kind::Foreign, when.place, 1, || {
             let what = "no client of this run wrote this record, or its bytes are altered";
-            (Some(t), Some(o).filter(|o| *o >= 0), what.to_owned())
+            (Some(time), Some(raw_offset).filter(|offset| *offset >= 0), what.to_owned())
         });
         Ok(())
     }
 
-    fn starts(&mut self, t: u64, r: u64, p: i32, o: i64) -> Result<(), Refusal> {
-        let (reader, when, _) = self.when(t, r, p)?;
-        let offset = offset(o)?.min(self.cuts.after(when.place, t).end);
+    fn starts(
+        &mut self,
+        time: u64,
+        reader_id: u64,
+        partition: i32,
+        raw_offset: i64,
+    ) -> Result<(), Refusal> {
+        let (reader, when, _) = self.when(time, reader_id, partition)?;
+        let offset = offset(raw_offset)?.min(self.cuts.after(when.place, time).end);
         self.joined.end_read(&mut self.events, reader, when.place)?;
         Ok(event::write(&mut self.events, when, reader, Event::Starts { offset })?)
     }
 
-    fn stops(&mut self, t: u64, r: u64, p: i32) -> Result<(), Refusal> {
-        let (reader, when, _) = self.when(t, r, p)?;
+    fn stops(&mut self, time: u64, reader_id: u64, partition: i32) -> Result<(), Refusal> {
+        let (reader, when, _) = self.when(time, reader_id, partition)?;
         self.joined.end_read(&mut self.events, reader, when.place)?;
         Ok(event::write(&mut self.events, when, reader, Event::Stops)?)
     }
 
     /// The number of a reader, the partition and time of its entry, and whether it reads everything
     /// after the run.
-    fn when(&self, t: u64, r: u64, partition: i32) -> Result<(u32, When, bool), Refusal> {
-        let (number, reader) = self.clients.reader(r)?;
+    fn when(
+        &self,
+        time: u64,
+        reader_id: u64,
+        partition: i32,
+    ) -> Result<(u32, When, bool), Refusal> {
+        let (number, reader) = self.clients.reader(reader_id)?;
         let place = PartitionKey::new(reader.topic, partition);
-        Ok((number, When { place, t, line: self.seen.lines }, reader.last))
+        Ok((number, When { place, t: time, line: self.seen.lines }, reader.last))
     }
 }
 
@@ -459,14 +454,14 @@ const SEQ_MAX: u64 = 1 << 60;
 const COUNT_MAX: u64 = 1 << 32;
 
 /// The first offset of a span, after a check that the span is possible.
-fn checked(span: Span, o: Option<i64>) -> Result<Option<u64>, Refusal> {
-    let first = o.map(offset).transpose()?;
+fn checked(span: Span, raw_offset: Option<i64>) -> Result<Option<u64>, Refusal> {
+    let first = raw_offset.map(offset).transpose()?;
     if span.seq > SEQ_MAX || span.count > COUNT_MAX {
         return Err(EntryError::Span { seq: span.seq, count: span.count }.into());
     }
     Ok(first)
 }
 
-fn offset(o: i64) -> Result<u64, Refusal> {
-    u64::try_from(o).map_err(|_negative| EntryError::Offset(o).into())
+fn offset(raw_offset: i64) -> Result<u64, Refusal> {
+    u64::try_from(raw_offset).map_err(|_negative| EntryError::Offset(raw_offset).into())
 }
