@@ -102,7 +102,7 @@ pub(super) fn between(before: &Snapshot, now: &Snapshot, tells: bool) -> Vec<Eve
 pub(super) fn other_cluster(now: &Snapshot) -> Event {
     let seen = Seen { version: now.metadata_version, at_ms: now.at_ms };
     let text = format!("another cluster responds: {}", now.cluster);
-    Event::new(seen, (EventKind::Cluster, Level::Error), String::new(), "cluster", text)
+    Event::new(seen, EventKind::Cluster, Level::Error, String::new(), "cluster", text)
 }
 
 /// The name of a node's state.

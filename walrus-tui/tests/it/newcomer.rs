@@ -89,8 +89,8 @@ fn the_same_change_of_many_topics_is_one_line() {
     let mut console = Console::new();
     let seen = Seen { version: 1, at_ms: console.app.wall().unwrap() };
     let deleted = |number| {
-        let kind = (EventKind::Topic, Severity::Info);
-        Event::new(seen, kind, String::new(), format!("old-{number}"), "deleted")
+        let topic = format!("old-{number}");
+        Event::new(seen, EventKind::Topic, Severity::Info, String::new(), topic, "deleted")
     };
     let update = Update::Events(Some((0..600).map(deleted).collect()));
     console.app.update(Message::Update(update), console.app.clock());

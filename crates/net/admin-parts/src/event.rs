@@ -178,7 +178,8 @@ impl Event {
     #[must_use]
     pub fn new(
         seen: Seen,
-        (kind, severity): (EventKind, Severity),
+        kind: EventKind,
+        severity: Severity,
         id: String,
         subject: impl Into<String>,
         message: impl AsRef<str>,
@@ -239,8 +240,14 @@ mod tests {
     #[test]
     fn an_event_of_tomorrow_is_read_as_another_kind() {
         let seen = Seen { version: 7, at_ms: TimestampMs(5) };
-        let what = (EventKind::Raft, Severity::Info);
-        let event = Event::new(seen, what, "raft/3".into(), "cluster", "n1 leads");
+        let event = Event::new(
+            seen,
+            EventKind::Raft,
+            Severity::Info,
+            "raft/3".into(),
+            "cluster",
+            "n1 leads",
+        );
         let json = serde_json::to_string(&event).unwrap();
         assert_eq!(serde_json::from_str::<Event>(&json).unwrap(), event);
         let tomorrow = json.replace("\"raft\"", "\"weather\"");

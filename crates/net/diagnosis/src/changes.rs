@@ -64,7 +64,7 @@ pub fn node(
     let version = seen.version;
     let mut tell = |at_ms, severity, event_id: String, broker_epoch, text: String| {
         let seen = Seen { at_ms, ..seen };
-        let event = Event::new(seen, (EventKind::Node, severity), event_id, id.to_string(), text);
+        let event = Event::new(seen, EventKind::Node, severity, event_id, id.to_string(), text);
         out.push(Event { node: Some(id), incarnation: Some(broker_epoch), ..event });
     };
     let (before, now) = match (before, now) {
@@ -141,7 +141,8 @@ impl TopicName<'_> {
 pub fn topic(
     seen: Seen,
     name: TopicName<'_>,
-    (before, now): (Option<usize>, Option<usize>),
+    before: Option<usize>,
+    now: Option<usize>,
     out: &mut Vec<Event>,
 ) {
     let (what, text) = match (before, now) {
@@ -156,7 +157,7 @@ pub fn topic(
         _ => return,
     };
     let id = format!("topic/{}/{what}", name.key());
-    let event = Event::new(seen, (EventKind::Topic, Severity::Info), id, name.name, text);
+    let event = Event::new(seen, EventKind::Topic, Severity::Info, id, name.name, text);
     out.push(Event { topic: Some(name.name.to_owned()), ..event });
 }
 
@@ -186,7 +187,7 @@ pub fn settings(
     }
     let text = changed.join("; ");
     let id = format!("config/{subject}/{}", seen.version);
-    let event = Event::new(seen, (EventKind::Config, Severity::Info), id, subject, text);
+    let event = Event::new(seen, EventKind::Config, Severity::Info, id, subject, text);
     out.push(Event { node, topic: topic.map(str::to_owned), ..event });
 }
 
@@ -225,7 +226,8 @@ pub struct Step {
 /// event of the next one counts its roll.
 pub fn rolls(
     seen: Seen,
-    (name, partition): (TopicName<'_>, PartitionIndex),
+    name: TopicName<'_>,
+    partition: PartitionIndex,
     before: (Epoch, NodeId),
     steps: impl IntoIterator<Item = Step>,
     out: &mut Vec<Event>,
@@ -246,7 +248,7 @@ pub fn rolls(
         let seen = Seen { at_ms: step.at_ms.unwrap_or(seen.at_ms), ..seen };
         let id = format!("lease/{}/{partition}/{}", name.key(), step.epoch);
         let subject = format!("{}/{partition}", name.name);
-        let kind = (EventKind::Lease, severity_of(&step.reason));
+        let severity = severity_of(&step.reason);
         out.push(Event {
             node: Some(step.leader),
             from,
@@ -255,7 +257,7 @@ pub fn rolls(
             epoch: Some(step.epoch),
             offset: Some(step.base),
             reason: Some(step.reason),
-            ..Event::new(seen, kind, id, subject, text)
+            ..Event::new(seen, EventKind::Lease, severity, id, subject, text)
         });
         epoch = step.epoch;
         leader = step.leader;
@@ -273,8 +275,10 @@ fn severity_of(reason: &str) -> Severity {
 /// An event for a higher log start offset. `why` gives the retention limit, if known.
 pub fn log_start(
     seen: Seen,
-    (name, partition): (TopicName<'_>, PartitionIndex),
-    (before, now): (Offset, Offset),
+    name: TopicName<'_>,
+    partition: PartitionIndex,
+    before: Offset,
+    now: Offset,
     why: Option<&str>,
     out: &mut Vec<Event>,
 ) {
@@ -291,7 +295,7 @@ pub fn log_start(
         topic: Some(name.name.to_owned()),
         partition: Some(partition),
         offset: Some(now),
-        ..Event::new(seen, (EventKind::Retention, Severity::Info), id, subject, text)
+        ..Event::new(seen, EventKind::Retention, Severity::Info, id, subject, text)
     });
 }
 
@@ -300,9 +304,9 @@ pub fn operation(seen: Seen, before: Option<&Operation>, now: &Operation, out: &
     let Operation { id, verb, subject, actor, reason, .. } = now;
     let mut tell = |at_ms, severity, what: &str, text: String| {
         let seen = Seen { at_ms, ..seen };
-        let kind = (EventKind::Operation, severity);
         let text = format!("operation {id} ({verb} {subject}) {text}");
-        out.push(Event::new(seen, kind, format!("operation/{id}/{what}"), subject.clone(), text));
+        let id = format!("operation/{id}/{what}");
+        out.push(Event::new(seen, EventKind::Operation, severity, id, subject.clone(), text));
     };
     if before.is_none() {
         let by = if actor.is_empty() { String::new() } else { format!(" by {actor}") };
@@ -325,8 +329,8 @@ pub fn operation(seen: Seen, before: Option<&Operation>, now: &Operation, out: &
 /// An event for a new active controller.
 pub fn elected(seen: Seen, leader: NodeId, term: u64, out: &mut Vec<Event>) {
     let text = format!("{leader} is the active controller, term {term}");
-    let kind = (EventKind::Raft, Severity::Info);
-    let event = Event::new(seen, kind, format!("raft/{term}"), "cluster", text);
+    let event =
+        Event::new(seen, EventKind::Raft, Severity::Info, format!("raft/{term}"), "cluster", text);
     out.push(Event { node: Some(leader), term: Some(term), ..event });
 }
 
@@ -365,16 +369,15 @@ fn topic_between(
     let Some(entry) = before.or(now) else { return };
     let name = TopicName { name: &entry.topic, id: None };
     let partitions = |entry: &TopicEntry| entry.partitions.len();
-    topic(seen, name, (before.map(partitions), now.map(partitions)), out);
+    topic(seen, name, before.map(partitions), now.map(partitions), out);
     let (Some(before), Some(now)) = (before, now) else { return };
     let index_of = |entry: &PartitionEntry| entry.partition;
     merge(&before.partitions, &now.partitions, index_of, |was, is| {
         let (Some(was), Some(is)) = (was, is) else { return };
-        let partition = (name, is.partition);
         if was.epoch < is.epoch {
-            rolls(seen, partition, (was.epoch, was.leader), [step(is)], out);
+            rolls(seen, name, is.partition, (was.epoch, was.leader), [step(is)], out);
         }
-        log_start(seen, partition, (was.log_start, is.log_start), None, out);
+        log_start(seen, name, is.partition, was.log_start, is.log_start, None, out);
     });
 }
 
@@ -387,9 +390,9 @@ pub fn witnessed(before: &Snapshot, now: &Snapshot) -> Vec<Event> {
     let at = now.at_ms;
     let mut out = Vec::new();
     if before.group.leader.is_some() && now.group.leader.is_none() {
-        let kind = (EventKind::Raft, Severity::Warn);
         let text = "no active controller: the metadata quorum has no leader";
-        out.push(Event::new(seen, kind, format!("raft/nobody/{me}/{at}"), "cluster", text));
+        let id = format!("raft/nobody/{me}/{at}");
+        out.push(Event::new(seen, EventKind::Raft, Severity::Warn, id, "cluster", text));
     }
     merge(&before.nodes, &now.nodes, node_of, |was, is| {
         let (Some(was), Some(is)) = (was, is) else { return };
@@ -407,7 +410,7 @@ pub fn witnessed(before: &Snapshot, now: &Snapshot) -> Vec<Event> {
         };
         let id = format!("node/{}/silent/{me}/{at}", is.node.node);
         let subject = is.node.node.to_string();
-        let event = Event::new(seen, (EventKind::Node, severity), id, subject, text);
+        let event = Event::new(seen, EventKind::Node, severity, id, subject, text);
         out.push(Event { node: Some(is.node.node), ..event });
     });
     out
@@ -427,7 +430,7 @@ fn clock_of(seen: Seen, me: NodeId, was: &NodeEntry, is: &NodeEntry) -> Option<E
         _ => return None,
     };
     let id = format!("node/{node}/clock/{me}/{}", seen.at_ms);
-    let event = Event::new(seen, (EventKind::Node, severity), id, node.to_string(), text);
+    let event = Event::new(seen, EventKind::Node, severity, id, node.to_string(), text);
     Some(Event { node: Some(node), ..event })
 }
 

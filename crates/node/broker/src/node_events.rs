@@ -13,8 +13,8 @@ pub use crate::waiting_events::NodeEvents;
 pub fn add_own(broker: &Arc<Broker>, severity: Severity, message: String) {
     let node = broker.identity.node;
     let seen = Seen { version: 0, at_ms: broker.clock.now() };
-    let kind = (EventKind::Node, severity);
-    let event = Event::new(seen, kind, String::new(), node.to_string(), message);
+    let event =
+        Event::new(seen, EventKind::Node, severity, String::new(), node.to_string(), message);
     add(broker, vec![Event { node: Some(node), ..event }]);
 }
 

@@ -155,13 +155,8 @@ mod tests {
             (60_010, "bytes", 3, Severity::Info),
         ] {
             let seen = Seen { version: 1, at_ms: TimestampMs(at) };
-            let event = Event::new(
-                seen,
-                (EventKind::Lease, severity),
-                String::new(),
-                "t/0",
-                at.to_string(),
-            );
+            let event =
+                Event::new(seen, EventKind::Lease, severity, String::new(), "t/0", at.to_string());
             folded.push(&Event { reason: Some(reason.into()), from: Some(NodeId(from)), ..event });
         }
         let lines: Vec<String> = folded.lines().map(|line| line.message).collect();

@@ -14,7 +14,7 @@ pub fn reported(seen: Seen, before: Option<&PlaybookRun>, now: &PlaybookRun) -> 
     let mut add = |at_ms: TimestampMs, severity, what: String, nodes: &[NodeId], text: String| {
         let seen = Seen { at_ms, ..seen };
         let id = format!("playbook/{run}/{what}");
-        let event = Event::new(seen, (EventKind::Playbook, severity), id, subject(nodes), text);
+        let event = Event::new(seen, EventKind::Playbook, severity, id, subject(nodes), text);
         let node = if let [only] = nodes { Some(*only) } else { None };
         out.push(Event { node, ..event });
     };

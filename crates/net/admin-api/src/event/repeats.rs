@@ -42,7 +42,7 @@ mod tests {
     fn what_was_taken_is_taken_once_as_far_as_is_remembered() {
         let event = |id: usize| {
             let seen = Seen { version: 1, at_ms: TimestampMs(0) };
-            Event::new(seen, (EventKind::Node, Severity::Info), id.to_string(), "n1", "is there")
+            Event::new(seen, EventKind::Node, Severity::Info, id.to_string(), "n1", "is there")
         };
         let mut repeats = Repeats::default();
         for id in 0..=REPEATS_MAX {

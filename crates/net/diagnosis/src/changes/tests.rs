@@ -84,9 +84,9 @@ fn each_segment_that_was_opened_is_told_with_its_epoch_and_reason() {
         step(6, 2_000, 2, "failover", Some(40)),
         step(7, 2_000, 2, "unsafe seal", Some(45)),
     ];
-    let place = (TopicName { name: "a", id: Some("ID") }, PartitionIndex(4));
+    let name = TopicName { name: "a", id: Some("ID") };
     let mut out = Vec::new();
-    rolls(SEEN, place, (Epoch(2), NodeId(1)), steps, &mut out);
+    rolls(SEEN, name, PartitionIndex(4), (Epoch(2), NodeId(1)), steps, &mut out);
     assert_eq!(
         told(&out),
         [
@@ -140,12 +140,12 @@ fn settings_are_told_by_what_is_another() {
 fn topics_come_go_and_grow_and_logs_begin_later() {
     let name = TopicName { name: "a", id: None };
     let mut out = Vec::new();
-    for pair in [(None, Some(3)), (Some(3), Some(5)), (Some(5), Some(5)), (Some(5), None)] {
-        topic(SEEN, name, pair, &mut out);
+    for (before, now) in [(None, Some(3)), (Some(3), Some(5)), (Some(5), Some(5)), (Some(5), None)]
+    {
+        topic(SEEN, name, before, now, &mut out);
     }
     for (from, to, why) in [(5, 5, None), (5, 3, None), (5, 1_200, None), (5, 7, Some("too old"))] {
-        let pair = (Offset(from), Offset(to));
-        log_start(SEEN, (name, PartitionIndex(0)), pair, why, &mut out);
+        log_start(SEEN, name, PartitionIndex(0), Offset(from), Offset(to), why, &mut out);
     }
     let texts: Vec<_> = out.iter().map(|event| event.message.as_str()).collect();
     let expected = [

@@ -52,12 +52,12 @@ pub(super) fn between(
                 let Some(made) = new.topic(id) else { continue };
                 let id = made.id.to_string();
                 let count = made.partitions().len();
-                topic(seen, name(made, &id), (None, Some(count)), &mut out);
+                topic(seen, name(made, &id), None, Some(count), &mut out);
             }
             Difference::TopicRemoved(gone) => {
                 let id = gone.id.to_string();
                 let count = gone.partitions().len();
-                topic(seen, name(&gone, &id), (Some(count), None), &mut out);
+                topic(seen, name(&gone, &id), Some(count), None, &mut out);
             }
             Difference::TopicConfigs(id) => {
                 let (Some(was), Some(is)) = (old.topic(id), new.topic(id)) else { continue };
@@ -142,21 +142,22 @@ fn of_partition(
         let count = of.partitions().len();
         let is_last = usize::try_from(place.partition.0).is_ok_and(|index| index + 1 == count);
         if before.is_some() && is_last {
-            topic(seen, name, (before, Some(count)), out);
+            topic(seen, name, before, Some(count), out);
         }
         // The partition may have been rolled since it was created.
         let epoch =
             if of.first_epoch < Epoch::FIRST { is.open().key.epoch } else { of.first_epoch };
         let first = (epoch, is.open().leader.node);
         let steps = since(is, epoch);
-        return rolls(seen, (name, place.partition), first, steps, out);
+        return rolls(seen, name, place.partition, first, steps, out);
     };
     let epoch = was.open().key.epoch;
     let leader = was.open().leader.node;
-    rolls(seen, (name, place.partition), (epoch, leader), since(is, epoch), out);
-    let moved = (was.log_start(), is.log_start());
-    let why = (moved.0 < moved.1).then(|| why_pruned(was, moved.1, &keeps(of), seen.at_ms));
-    log_start(seen, (name, place.partition), moved, why.flatten().as_deref(), out);
+    rolls(seen, name, place.partition, (epoch, leader), since(is, epoch), out);
+    let old_start = was.log_start();
+    let start = is.log_start();
+    let why = (old_start < start).then(|| why_pruned(was, start, &keeps(of), seen.at_ms));
+    log_start(seen, name, place.partition, old_start, start, why.flatten().as_deref(), out);
 }
 
 /// The retention limit that deleted the last segment before `log_start`. `None` if no limit did: a
@@ -230,7 +231,7 @@ pub(super) fn past(metadata: &Metadata, now: TimestampMs) -> Vec<Event> {
         // The number of previous rolls is not known any more.
         let leader = chain.sealed().last().map_or(open.leader.node, |(_, sealed)| sealed.leader);
         let before = (Epoch(open.key.epoch.0 - 1), leader);
-        rolls(seen, (name(of, &id), place.partition), before, [step(open)], &mut out);
+        rolls(seen, name(of, &id), place.partition, before, [step(open)], &mut out);
     }
     for (id, known) in metadata.operations() {
         operation(seen, None, &document(metadata, *id, known), &mut out);

@@ -47,7 +47,7 @@ fn add_events(number: u64, entry: &Entry, version: Option<u64>, events: &mut Vec
         }
         Change::Topic { id, name, old, new } => {
             let topic = TopicName { name, id: Some(&id.to_string()) };
-            changes::topic(seen, topic, (*old, *new), events);
+            changes::topic(seen, topic, *old, *new, events);
         }
         Change::Value(value) => events.push(of_value(seen, number, value.clone())),
     }
@@ -74,8 +74,8 @@ fn of_value(seen: Seen, number: u64, value: Value) -> Event {
         Subject::Command => return of_note(seen, number, name, &key, new),
         Subject::Fence(node, _) => {
             let text = format!("the controller fences it: {}", new.unwrap_or_default());
-            let kind = (EventKind::Node, Severity::Warn);
-            let event = Event::new(seen, kind, format!("journal/{number}"), name, text);
+            let id = format!("journal/{number}");
+            let event = Event::new(seen, EventKind::Node, Severity::Warn, id, name, text);
             return Event { node: Some(node), reason: Some(key), ..event };
         }
     };
@@ -87,7 +87,7 @@ fn of_value(seen: Seen, number: u64, value: Value) -> Event {
         key: Some(key),
         old,
         new,
-        ..Event::new(seen, (kind, Severity::Info), format!("journal/{number}"), name, text)
+        ..Event::new(seen, kind, Severity::Info, format!("journal/{number}"), name, text)
     }
 }
 
@@ -97,8 +97,8 @@ fn of_note(seen: Seen, number: u64, name: String, change: &str, reason: Option<S
         Some(reason) => format!("{change}; reason: {reason}"),
         None => change.to_owned(),
     };
-    let kind = (EventKind::Operation, Severity::Info);
-    Event { reason, ..Event::new(seen, kind, format!("journal/{number}"), name, text) }
+    let id = format!("journal/{number}");
+    Event { reason, ..Event::new(seen, EventKind::Operation, Severity::Info, id, name, text) }
 }
 
 pub(super) fn facts(of: journal::NodeFacts) -> NodeFacts {

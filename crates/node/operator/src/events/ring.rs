@@ -105,8 +105,8 @@ mod tests {
 
     fn events(version: u64, count: usize) -> Vec<Event> {
         let seen = Seen { version, at_ms: TimestampMs(0) };
-        let what = (EventKind::Node, Severity::Info);
-        (0..count).map(|at| Event::new(seen, what, format!("{version}/{at}"), "n1", "x")).collect()
+        let event = |id| Event::new(seen, EventKind::Node, Severity::Info, id, "n1", "x");
+        (0..count).map(|at| event(format!("{version}/{at}"))).collect()
     }
 
     fn ids(page: &Page) -> Vec<&str> {

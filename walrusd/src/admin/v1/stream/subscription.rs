@@ -250,12 +250,11 @@ mod tests {
         let only = |query: &str| read(query, None).unwrap().only;
         let event = |topic: Option<&str>, partition: Option<i32>, node: Option<i32>| {
             let seen = Seen { version: 1, at_ms: TimestampMs(0) };
-            let what = (EventKind::Lease, Severity::Info);
             Event {
                 topic: topic.map(str::to_owned),
                 partition: partition.map(PartitionIndex),
                 node: node.map(NodeId),
-                ..Event::new(seen, what, "x".into(), "x", "x")
+                ..Event::new(seen, EventKind::Lease, Severity::Info, "x".into(), "x", "x")
             }
         };
         let all = [
