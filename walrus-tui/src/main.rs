@@ -145,14 +145,8 @@ fn serve(
         writeln!(std::io::stdout(), "{url}")?;
         writeln!(std::io::stderr(), "Open this URL in a browser. Ctrl-C ends the console.")
     };
-    let served = web::serve(
-        listen,
-        &args.web,
-        (feed, app.target.clone()),
-        config,
-        app.place().clone(),
-        ready,
-    );
+    let served =
+        web::serve(listen, &args.web, feed, app.target.clone(), config, app.place().clone(), ready);
     served.map_err(|why| if why.is_usage() { wrong(why) } else { failed(why) })
 }
 

@@ -52,7 +52,7 @@ pub(super) fn of_topic<'a>(app: &'a App, topic: &'a TopicEntry) -> Panel<'a> {
         let name = format!("{}/{}", topic.topic, partition.partition);
         vec![
             objects::name(app, ObjectKind::Partition, &name),
-            state(app, topic, partition, (ObjectKind::Partition, &name)),
+            state(app, topic, partition, ObjectKind::Partition, &name),
             leader(app, partition),
             objects::nodes(&partition.members).into(),
             text::whole(partition.log_start.0).into(),
@@ -65,7 +65,7 @@ fn cells(app: &App, topic: &TopicEntry, partition: &PartitionEntry) -> Vec<Cell>
     let name = format!("{}/{}", topic.topic, partition.partition);
     vec![
         objects::name(app, ObjectKind::Partition, &name),
-        state(app, topic, partition, (ObjectKind::Partition, &name)),
+        state(app, topic, partition, ObjectKind::Partition, &name),
         leader(app, partition),
         partition.epoch.to_string().into(),
         text::amount(partition.segments).into(),
@@ -82,7 +82,8 @@ pub(super) fn state(
     app: &App,
     topic: &TopicEntry,
     partition: &PartitionEntry,
-    (kind, name): (ObjectKind, &str),
+    kind: ObjectKind,
+    name: &str,
 ) -> Cell {
     if app.model.lacks_quorum() {
         return Cell::state(Level::Error, "no quorum");

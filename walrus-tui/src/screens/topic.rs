@@ -182,7 +182,7 @@ fn cells(
             text: entry.partition.to_string(),
             ..objects::name(app, ObjectKind::Partition, &name)
         },
-        partitions::state(app, topic, entry, (ObjectKind::Partition, &name)),
+        partitions::state(app, topic, entry, ObjectKind::Partition, &name),
         partitions::leader(app, entry),
         objects::nodes(&entry.members).into(),
         figure(&|led| text::size(led.bytes)),

@@ -55,7 +55,7 @@ pub(super) fn page<'a>(app: &'a App, snapshot: &'a Snapshot) -> Page<'a> {
 fn cells(app: &App, topic: &TopicEntry) -> Vec<Cell> {
     let worst =
         topic.partitions.iter().min_by_key(|entry| (entry.leader_serves, entry.members.len()));
-    let state = |entry| partitions::state(app, topic, entry, (ObjectKind::Topic, &topic.topic));
+    let state = |entry| partitions::state(app, topic, entry, ObjectKind::Topic, &topic.topic);
     let mut cells = vec![
         objects::name(app, ObjectKind::Topic, &topic.topic),
         worst.map(state).unwrap_or_default(),

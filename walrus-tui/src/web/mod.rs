@@ -101,13 +101,14 @@ impl WebError {
 pub fn serve(
     listen: SocketAddr,
     flags: &Web,
-    (feed, target): (Feed, Target),
+    feed: Feed,
+    target: Target,
     config: &Config,
     first: Location,
     ready: impl FnOnce(&str) -> io::Result<()>,
 ) -> Result<(), WebError> {
     let tls = acceptor(flags)?;
-    let door = door(listen, flags, (feed, target), config)?;
+    let door = door(listen, flags, feed, target, config)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         let listener = walrus_host::net::TcpListener::bind(listen).await;
@@ -143,7 +144,8 @@ fn acceptor(flags: &Web) -> Result<Option<Arc<Acceptor>>, TlsError> {
 fn door(
     listen: SocketAddr,
     flags: &Web,
-    (feed, target): (Feed, Target),
+    feed: Feed,
+    target: Target,
     config: &Config,
 ) -> Result<Door, WebError> {
     let has_tls = flags.web_certificate.is_some() || flags.web_url.is_some();

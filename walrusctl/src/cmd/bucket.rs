@@ -48,7 +48,7 @@ pub(super) async fn run(verb: Bucket, client: &Client, console: &Console) -> Res
             console.show(&task, |task| task_text(task, "A restore would get this back."))
         }
         Bucket::Drill { url, cluster } => {
-            drill::run((url, cluster), client.answer_max(), console).await
+            drill::run(url, cluster, client.answer_max(), console).await
         }
         Bucket::Add { url, consent } => add(client, console, url, &consent).await,
         Bucket::Replace { url, discard, consent } => {

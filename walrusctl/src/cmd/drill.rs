@@ -41,20 +41,22 @@ impl Kind for Drill {
 
 /// SIGTERM, like Ctrl+C, drops the drill and so ends its node.
 pub(super) async fn run(
-    bucket: (String, Option<String>),
+    url: String,
+    cluster: Option<String>,
     answer_max: Duration,
     console: &Console,
 ) -> Result<(), Failure> {
     let mut terminate = signal(SignalKind::terminate())
         .map_err(|why| Failure::new(Exit::Failed, "cannot receive signals", why))?;
     tokio::select! {
-        drilled = Box::pin(drill(bucket, answer_max, console)) => drilled,
+        drilled = Box::pin(drill(url, cluster, answer_max, console)) => drilled,
         _ = terminate.recv() => Err(Failure::interrupted(None)),
     }
 }
 
 async fn drill(
-    (url, cluster): (String, Option<String>),
+    url: String,
+    cluster: Option<String>,
     answer_max: Duration,
     console: &Console,
 ) -> Result<(), Failure> {

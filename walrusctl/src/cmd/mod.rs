@@ -204,7 +204,7 @@ async fn of_group(verb: Group, client: &Client, console: &Console) -> Result<(),
             group::resend(client, console, &group, &bootstrap, selection, &consent).await
         }
         Group::Copy { from, to, consent, bootstrap } => {
-            group::copy(client, console, (&from, &to), &bootstrap, &consent).await
+            group::copy(client, console, &from, &to, &bootstrap, &consent).await
         }
     }
 }

@@ -99,7 +99,8 @@ impl Client {
     /// [`Error`]. The request is repeated after a temporary one.
     pub async fn fetch(
         &self,
-        (topic, index): (&str, i32),
+        topic: &str,
+        index: i32,
         from: Offset,
         bytes_max: i32,
         isolation: Isolation,

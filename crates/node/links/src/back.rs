@@ -170,8 +170,9 @@ impl Sending<'_> {
         if last < self.source_offset(At::Beginning).await? {
             return Ok(());
         }
-        let at_source = (&*self.to.topic, self.to.index);
-        let theirs = self.client.fetch(at_source, last, 1, Isolation::Uncommitted).await?.batches;
+        let fetched =
+            self.client.fetch(&self.to.topic, self.to.index, last, 1, Isolation::Uncommitted);
+        let theirs = fetched.await?.batches;
         let header = match whole_batches(&theirs, last).next().transpose()? {
             Some((header, _)) if header.producer_id == PRODUCER_ID => header,
             _ => return Err(Stop::OtherWriter(cut).into()),

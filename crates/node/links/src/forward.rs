@@ -226,6 +226,6 @@ async fn is_copied(
         return false;
     }
     let Route { client, to } = route;
-    let theirs = client.fetch((&to.topic, to.index), batch.base, 1, Isolation::Uncommitted).await;
+    let theirs = client.fetch(&to.topic, to.index, batch.base, 1, Isolation::Uncommitted).await;
     theirs.is_ok_and(|theirs| batch.is_gone_from(&theirs.batches))
 }

@@ -62,7 +62,7 @@ async fn ends_with_our_record(
     if !in_both.contains(&last) {
         return Ok(end == marks.high_watermark);
     }
-    let theirs = contact.client.fetch((topic, index), last, 1, Isolation::Uncommitted).await?;
+    let theirs = contact.client.fetch(topic, index, last, 1, Isolation::Uncommitted).await?;
     let ours = read(&worker.links.broker, &partition, last, 1).await?;
     // A mirror has a greater epoch than its source. Only then may compaction explain a difference.
     let mirrors_us = contact.locate(&worker.topic()?.topic, index)?.epoch > marks.epoch.0;

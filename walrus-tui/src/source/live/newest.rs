@@ -52,7 +52,8 @@ struct TopicRead<'a> {
 /// # Errors
 /// The topic cannot be described, or errors have left no record to show.
 pub(super) async fn page(
-    (admin, kafka): (&Admin, &Client),
+    admin: &Admin,
+    kafka: &Client,
     decoders: &mut [Decoder; 2],
     topic: &str,
     wanted: &Newest,

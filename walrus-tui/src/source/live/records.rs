@@ -61,7 +61,7 @@ pub(super) async fn read(
             super::search::step(&kafka, decoders, &reading.of, query, cursor.clone()).await
         }
         (None, Some(wanted)) => {
-            super::newest::page((admin, &kafka), decoders, &reading.of.topic, wanted).await
+            super::newest::page(admin, &kafka, decoders, &reading.of.topic, wanted).await
         }
         (None, None) => page(&kafka, decoders, &reading.of, reading.before).await,
     };

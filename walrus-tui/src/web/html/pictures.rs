@@ -59,7 +59,7 @@ pub(super) fn lanes(frame: &Frame<'_>, lanes: &Lanes) -> Markup {
         if has_time {
             free_from = clock_end;
         }
-        spans.push(self::span(lanes, span, (x, width), has_time));
+        spans.push(self::span(lanes, span, x, width, has_time));
         x += width;
     }
     html! {
@@ -77,7 +77,7 @@ pub(super) fn lanes(frame: &Frame<'_>, lanes: &Lanes) -> Markup {
     }
 }
 
-fn span(lanes: &Lanes, span: &Span, (x, width): (usize, usize), has_time: bool) -> Markup {
+fn span(lanes: &Lanes, span: &Span, x: usize, width: usize, has_time: bool) -> Markup {
     let percent = |parts: usize| format!("{:.1}%", parts as f32 * 100.0 / PARTS as f32);
     let label = format!("{} {}", span.label.text, printable(&span.reason));
     let has_room = label.len() * CHARACTER_PARTS < width;

@@ -87,7 +87,8 @@ async fn is_set_up_as_queue(
 pub(in crate::cmd) async fn copy(
     client: &Client,
     console: &Console,
-    (from, to): (&str, &str),
+    from: &str,
+    to: &str,
     bootstrap: &Bootstrap,
     consent: &Consent,
 ) -> Result<(), Failure> {

@@ -176,7 +176,7 @@ async fn look_up(
     while let Some(&next) = offsets.range(position..).next()
         && next < end
     {
-        let fetched = kafka.fetch((topic, index), next, FETCH_BYTES_MAX, Isolation::Uncommitted);
+        let fetched = kafka.fetch(topic, index, next, FETCH_BYTES_MAX, Isolation::Uncommitted);
         position = next;
         match fetched.await {
             Ok(fetched) => {

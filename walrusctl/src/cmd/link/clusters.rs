@@ -205,7 +205,7 @@ impl<'a> EntryReader<'a> {
             fetched_from = Some(from);
             let TopicPartition { topic, index } = self.partition;
             self.fetched =
-                self.cluster.fetch((topic, index), from, FETCH_BYTES_MAX, self.isolation).await?;
+                self.cluster.fetch(topic, index, from, FETCH_BYTES_MAX, self.isolation).await?;
         }
         Ok(())
     }

@@ -18,7 +18,8 @@ use crate::{
 
 /// `alter` gets only the lines that the user changes, so that other changes in the meantime stay.
 pub(super) async fn run(
-    (client, bootstrap): (&Client, &Bootstrap),
+    client: &Client,
+    bootstrap: &Bootstrap,
     console: &Console,
     topic: &str,
     consent: &Consent,

@@ -39,7 +39,7 @@ pub(super) async fn run(verb: Topic, client: &Client, console: &Console) -> Resu
     match verb {
         Topic::List { internal, bootstrap } => list(client, console, &bootstrap, internal).await,
         Topic::Describe { topic, all_configs, bootstrap } => {
-            get((client, &bootstrap), console, &topic, all_configs).await
+            get(client, &bootstrap, console, &topic, all_configs).await
         }
         Topic::Keys { place, bootstrap } => {
             let (topic, partition) = segment::one(&place, "topic keys")?;
@@ -56,7 +56,7 @@ pub(super) async fn run(verb: Topic, client: &Client, console: &Console) -> Resu
         } => {
             let configs = set.into_iter().collect();
             let new = NewTopic { name: topic, partitions, replication_factor, configs };
-            create((client, &bootstrap), console, &new, if_not_exists, &consent).await
+            create(client, &bootstrap, console, &new, if_not_exists, &consent).await
         }
         Topic::Alter { topic, configs, consent, bootstrap } => {
             let ConfigChanges { set, unset } = configs;
@@ -64,10 +64,10 @@ pub(super) async fn run(verb: Topic, client: &Client, console: &Console) -> Resu
                 set.into_iter().map(|(name, value)| ConfigChange { name, value: Some(value) });
             let unset = unset.into_iter().map(|name| ConfigChange { name, value: None });
             let changes: Vec<ConfigChange> = set.chain(unset).collect();
-            alter((client, &bootstrap), console, &topic, &changes, &consent).await
+            alter(client, &bootstrap, console, &topic, &changes, &consent).await
         }
         Topic::AddPartitions { topic, to, consent, bootstrap } => {
-            add_partitions((client, &bootstrap), console, &topic, to, &consent).await
+            add_partitions(client, &bootstrap, console, &topic, to, &consent).await
         }
         Topic::Delete { topics, purge, consent, bootstrap } => {
             if purge {
@@ -75,16 +75,16 @@ pub(super) async fn run(verb: Topic, client: &Client, console: &Console) -> Resu
             }
             // Without a bucket the deletion leaves nothing to purge.
             let purge = purge && client.get::<BucketStatus>("/v1/bucket").await?.url.is_some();
-            delete((client, &bootstrap), console, &topics, purge, &consent).await
+            delete(client, &bootstrap, console, &topics, purge, &consent).await
         }
         Topic::ReplicationFactor { topic, to, consent } => {
             edit::run(client, console, vec![Edit::ReplicationFactor { topic, to }], &consent).await
         }
         Topic::DeleteRecords { place, before, consent, bootstrap } => {
-            records::delete((client, &bootstrap), console, place, before, &consent).await
+            records::delete(client, &bootstrap, console, place, before, &consent).await
         }
         Topic::Empty { place, consent, bootstrap } => {
-            records::delete((client, &bootstrap), console, place, Position::Latest, &consent).await
+            records::delete(client, &bootstrap, console, place, Position::Latest, &consent).await
         }
         Topic::Undelete { topic, name, how } => {
             bucket::fork(client, console, &topic, name.as_ref().unwrap_or(&topic), true, &how).await
@@ -93,17 +93,17 @@ pub(super) async fn run(verb: Topic, client: &Client, console: &Console) -> Resu
             bucket::fork(client, console, &source, &name, false, &how).await
         }
         Topic::Edit { topic, consent, bootstrap } => {
-            let cluster = (client, &bootstrap);
             let send = async |changes: &[ConfigChange]| {
-                alter(cluster, console, &topic, changes, &consent).await
+                alter(client, &bootstrap, console, &topic, changes, &consent).await
             };
-            Box::pin(editor::run(cluster, console, &topic, &consent, send)).await
+            Box::pin(editor::run(client, &bootstrap, console, &topic, &consent, send)).await
         }
     }
 }
 
 async fn get(
-    (client, bootstrap): (&Client, &Bootstrap),
+    client: &Client,
+    bootstrap: &Bootstrap,
     console: &Console,
     topic: &str,
     all_configs: bool,
@@ -150,7 +150,8 @@ async fn describe(
 }
 
 async fn create(
-    (client, bootstrap): (&Client, &Bootstrap),
+    client: &Client,
+    bootstrap: &Bootstrap,
     console: &Console,
     new: &NewTopic,
     if_not_exists: bool,
@@ -205,7 +206,8 @@ fn creation_text(new: &NewTopic) -> String {
 }
 
 async fn alter(
-    (client, bootstrap): (&Client, &Bootstrap),
+    client: &Client,
+    bootstrap: &Bootstrap,
     console: &Console,
     topic: &str,
     changes: &[ConfigChange],
@@ -285,7 +287,8 @@ fn changes_text(configs: &[Config], changes: &[ConfigChange]) -> Result<Vec<Stri
 }
 
 async fn add_partitions(
-    (client, bootstrap): (&Client, &Bootstrap),
+    client: &Client,
+    bootstrap: &Bootstrap,
     console: &Console,
     topic: &str,
     to: i32,
@@ -318,7 +321,8 @@ async fn add_partitions(
 
 /// With `purge`, the topics are then deleted from the bucket too.
 async fn delete(
-    (client, bootstrap): (&Client, &Bootstrap),
+    client: &Client,
+    bootstrap: &Bootstrap,
     console: &Console,
     topics: &[String],
     purge: bool,

@@ -39,7 +39,8 @@ struct Deletion {
 
 /// Deletes the records before `position`, in one partition or in all partitions of a topic.
 pub(super) async fn delete(
-    (client, bootstrap): (&Client, &Bootstrap),
+    client: &Client,
+    bootstrap: &Bootstrap,
     console: &Console,
     place: PartitionSelector,
     position: Position,

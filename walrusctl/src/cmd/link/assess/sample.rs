@@ -217,8 +217,7 @@ impl<'a> Sample<'a> {
     /// a partition that has become empty has no batches.
     async fn fetch(&self, source: &Kafka, index: i32, from: Offset) -> Result<Fetched, Error> {
         let name = self.topic.name.as_str();
-        let fetch =
-            |from| source.fetch((name, index), from, FETCH_BYTES_MAX, Isolation::Uncommitted);
+        let fetch = |from| source.fetch(name, index, from, FETCH_BYTES_MAX, Isolation::Uncommitted);
         match fetch(from).await {
             Err(why) if why.code() == Some(ResponseError::OffsetOutOfRange) => {}
             fetched => return fetched,
