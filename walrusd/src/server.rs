@@ -194,7 +194,8 @@ async fn serve(lasting: Lasting<'_>, begun: Instant, signals: &mut Signals) -> R
         warn!(%why, "health checks of containers will fail: cannot save the admin port");
     }
 
-    let addresses = (ports.peer(config), ports.addresses(config, admin.address()));
+    let me = ports.peer(config);
+    let addresses = ports.addresses(config, admin.address());
     let is_open = config.security.peer_trust == PeerTrust::Open;
     let peer_tls = if is_open { None } else { certificates.map(|all| Arc::clone(&all.peers)) };
     let peer_port = PeerPort::open(ports.peers, who(config, &data_dir), peer_tls, runtimes.clone());
@@ -204,6 +205,7 @@ async fn serve(lasting: Lasting<'_>, begun: Instant, signals: &mut Signals) -> R
         config,
         &mut data_dir,
         &peer_port,
+        me,
         addresses,
         health.clone(),
         admin.bootstrap(),

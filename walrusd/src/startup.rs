@@ -70,7 +70,7 @@ impl PeerPort {
         let door = door.and_then(|listener| {
             let address = listener.local_addr()?;
             let serves = Arc::<PeerNode>::clone(&node);
-            tasks.spawn("peers", server::accept((listener, tls.clone()), serves, tasks.clone()));
+            tasks.spawn("peers", server::accept(listener, tls.clone(), serves, tasks.clone()));
             Ok(address)
         });
         Self { peers, node, door, tls, tasks }
@@ -135,7 +135,8 @@ impl<'a> Startup<'a> {
         config: &'a Arc<Config>,
         data_dir: &'a mut DataDir,
         peer_port: &'a PeerPort,
-        (me, addresses): (RaftPeer, NodeAddresses),
+        me: RaftPeer,
+        addresses: NodeAddresses,
         health: Health,
         bootstrap: BootstrapSignal,
     ) -> Self {

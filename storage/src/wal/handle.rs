@@ -131,7 +131,7 @@ impl Wal {
         elsewhere: usize,
         over_bytes: usize,
     ) -> Result<(), AppendRefused> {
-        self.inner.shared.admit(entry, (elsewhere, over_bytes))
+        self.inner.shared.admit(entry, elsewhere, over_bytes)
     }
 
     /// Queues entries whose size [`Wal::admit`] has checked. Returns them if the log has stopped.

@@ -122,7 +122,7 @@ impl Shared {
         over_bytes: usize,
     ) -> Result<(), AppendRefused> {
         let mut queue = self.queue.lock();
-        self.check(&queue, &entry, (0, over_bytes)).inspect_err(|refused| {
+        self.check(&queue, &entry, 0, over_bytes).inspect_err(|refused| {
             let is_full = matches!(refused, AppendRefused::Full);
             self.refused_full.fetch_add(u64::from(is_full), Ordering::Relaxed);
         })?;
@@ -132,8 +132,13 @@ impl Shared {
         Ok(())
     }
 
-    pub(crate) fn admit(&self, entry: &Entry, bytes: (usize, usize)) -> Result<(), AppendRefused> {
-        self.check(&self.queue.lock(), entry, bytes)
+    pub(crate) fn admit(
+        &self,
+        entry: &Entry,
+        elsewhere: usize,
+        over_bytes: usize,
+    ) -> Result<(), AppendRefused> {
+        self.check(&self.queue.lock(), entry, elsewhere, over_bytes)
     }
 
     pub(crate) fn append_admitted(&self, entries: Entries) -> Result<(), (WalFailed, Entries)> {
@@ -152,7 +157,8 @@ impl Shared {
         &self,
         queue: &Queue,
         entry: &Entry,
-        (elsewhere, over_bytes): (usize, usize),
+        elsewhere: usize,
+        over_bytes: usize,
     ) -> Result<(), AppendRefused> {
         assert!(entry.kind >= KIND_FIRST, "kind {} is the log's own", entry.kind);
         let bytes = entry_bytes(entry);

@@ -40,7 +40,7 @@ impl Node {
         let serves = PeerNode::new(Arc::clone(&peers));
         let tasks = Tasks::default();
         let accepting =
-            server::accept((listener, None), Arc::<PeerNode>::clone(&serves), tasks.clone());
+            server::accept(listener, None, Arc::<PeerNode>::clone(&serves), tasks.clone());
         tasks.spawn("peers", accepting);
         let me = RaftPeer { node: NodeId(number), host: "127.0.0.1".into(), port };
         let at = format!("127.0.0.1:{port}").parse().unwrap();

@@ -156,7 +156,8 @@ impl Senders {
     #[must_use]
     pub fn read(
         &mut self,
-        (replica, stream): (ReplicaId, u32),
+        replica: ReplicaId,
+        stream: u32,
         end: Offset,
         bytes: u64,
         now: UptimeMs,
@@ -175,7 +176,7 @@ impl Senders {
 
     /// A message of that stream was not sent: the batches cannot be read now, or the connection,
     /// which many segments share, is full. The follower is asked for its position after a pause.
-    pub fn not_sent(&mut self, (replica, stream): (ReplicaId, u32), now: UptimeMs) {
+    pub fn not_sent(&mut self, replica: ReplicaId, stream: u32, now: UptimeMs) {
         if let Some(peer) = self.peers.iter_mut().find(|peer| peer.replica == replica)
             && peer.stream == stream
             && peer.accepts_batches()
@@ -218,7 +219,8 @@ impl Senders {
     /// A node refused a message of that stream. It may have another disk than the replica.
     pub fn refused(
         &mut self,
-        (node, stream): (NodeId, u32),
+        node: NodeId,
+        stream: u32,
         refusal: &Refusal,
         now: UptimeMs,
         out: &mut Vec<Effect>,

@@ -30,6 +30,7 @@ use crate::{
         hello::{Hello, HelloRefusal, PeerIdentity, Welcome},
         joined,
         peers::Peers,
+        recipient::Recipient,
         server::{PeerHandler, ReplySender},
     },
     replica::{Replicas, messages},
@@ -434,8 +435,9 @@ async fn ask(
     request: &JoinRequest,
 ) -> Result<ClusterId, JoinError> {
     let body = postcard::to_vec(request).expect("a request has only plain data");
-    let how = (Lane::Control, Subject::Join);
-    let asked = peers.ask(at, None, how, body.into(), JOIN_MAX).await;
+    let (host, port) = at;
+    let to = Recipient { host, port, storage: None };
+    let asked = peers.ask(to, Lane::Control, Subject::Join, body.into(), JOIN_MAX).await;
     let (_peer, bytes) = asked.map_err(|why| JoinError::NoAnswer(why.to_string()))?;
     match postcard::from_bytes(&bytes).map_err(Malformed::from) {
         Ok(JoinAnswer::Cluster(cluster)) => Ok(cluster),

@@ -23,7 +23,13 @@ use walrus_metadata::{Feature, Features, Malformed, Metadata};
 use walrus_raft::{CallError, Lane};
 use walrus_types::{BrokerEpoch, NodeId, Offset, TopicId};
 
-use crate::{broker::Broker, disks::keeper::Leave, peer::Subject, replica::Piece, wait};
+use crate::{
+    broker::Broker,
+    disks::keeper::Leave,
+    peer::{Recipient, Subject},
+    replica::Piece,
+    wait,
+};
 
 /// How long a broker that has lost its role still has for its response. If it is running, the
 /// response keeps the outcome known.
@@ -169,13 +175,14 @@ pub async fn ask(
     if request.needs_leader() && !known.state.serves() {
         return Err(RequestError::NotHere(format!("{node} is fenced")));
     }
-    let at = (known.addresses.peer.host.as_str(), known.addresses.peer.port);
-    let how = (request.lane(metadata.features()), Subject::Rpc);
+    let at = &known.addresses.peer;
+    let to = Recipient { host: &at.host, port: at.port, storage: Some(known.storage) };
+    let lane = request.lane(metadata.features());
     let body = join(request, payload);
     let fenced = until_fenced(broker.raft.watch(), node, known.broker_epoch);
     let asked = tokio::select! {
         biased;
-        asked = broker.peers.ask_for(request.cause(), at, Some(known.storage), how, body, limit) => asked,
+        asked = broker.peers.ask_for(request.cause(), to, lane, Subject::Rpc, body, limit) => asked,
         () = fenced, if request.needs_leader() => {
             Err(CallError::NoAnswer("it was fenced before it responded".to_owned()))
         }

@@ -212,13 +212,13 @@ impl World {
                     let end = lead.leader.cursors().log_end();
                     let all = self.nodes[at].disk.batches(seg, Offset::ZERO, end);
                     let last = all.last().copied();
-                    self.send_append(at, part, (to, stream), last);
+                    self.send_append(at, part, to, stream, last);
                 }
                 Effect::ReadFromDisk { to, stream, from, bytes_max } => {
-                    self.feed(at, part, (to, stream), from, bytes_max, &mut effects);
+                    effects.extend(self.feed(at, part, to, stream, from, bytes_max));
                 }
                 Effect::Ask { to, stream } | Effect::SendHighWatermark { to, stream } => {
-                    self.send_append(at, part, (to, stream), None);
+                    self.send_append(at, part, to, stream, None);
                 }
                 Effect::ReplicaGone(member) => lead.leader.set_live(member, false),
                 Effect::Fenced => lead.leader.fenced(),
@@ -231,18 +231,18 @@ impl World {
         &mut self,
         at: usize,
         part: usize,
-        to: (ReplicaId, u32),
+        member: ReplicaId,
+        stream: u32,
         from: Offset,
         bytes_max: u64,
-        effects: &mut Vec<Effect>,
-    ) {
+    ) -> Vec<Effect> {
         let fails = !self.quiet && self.rng.one_in(20);
         let now = self.clock(at);
         let node = &mut self.nodes[at];
         let lead = node.memory.leads.get_mut(&part).unwrap();
         if fails {
-            lead.senders.not_sent(to, now);
-            return;
+            lead.senders.not_sent(member, stream, now);
+            return Vec::new();
         }
         let seg = lead.seg(part);
         let mut bytes = 0;
@@ -256,18 +256,21 @@ impl World {
             read.push(*batch);
         }
         let end = read.last().expect("a member is fed what is there").end();
-        if lead.senders.read(to, end, bytes, now, effects) {
+        let mut effects = Vec::new();
+        if lead.senders.read(member, stream, end, bytes, now, &mut effects) {
             for batch in read {
-                self.send_append(at, part, to, Some(batch));
+                self.send_append(at, part, member, stream, Some(batch));
             }
         }
+        effects
     }
 
     fn send_append(
         &mut self,
         at: usize,
         part: usize,
-        (member, stream): (ReplicaId, u32),
+        member: ReplicaId,
+        stream: u32,
         batch: Option<BatchHeader>,
     ) {
         let memory = &self.nodes[at].memory;
@@ -307,13 +310,20 @@ impl World {
         self.carry_out(at, part, out);
     }
 
-    pub(crate) fn refused(&mut self, at: usize, seg: Seg, from: (NodeId, u32), refusal: &Refusal) {
+    pub(crate) fn refused(
+        &mut self,
+        at: usize,
+        seg: Seg,
+        from: NodeId,
+        stream: u32,
+        refusal: &Refusal,
+    ) {
         let now = self.clock(at);
         if let Some(lead) = self.nodes[at].memory.leads.get_mut(&seg.part)
             && lead.leader.epoch() == seg.epoch
         {
             let mut out = Vec::new();
-            lead.senders.refused(from, refusal, now, &mut out);
+            lead.senders.refused(from, stream, refusal, now, &mut out);
             self.carry_out(at, seg.part, out);
         }
     }

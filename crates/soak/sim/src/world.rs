@@ -264,7 +264,7 @@ impl World {
             Body::Append { part, append, batch } => self.append(at, part, &append, batch),
             Body::Position { part, from, position } => self.answered(at, part, from, &position),
             Body::Refused { from, seg, stream, refusal } => {
-                self.refused(at, seg, (from, stream), &refusal);
+                self.refused(at, seg, from, stream, &refusal);
             }
             Body::Fence { controller, writer, index, segments } => {
                 while self.nodes[at].memory.applied < index {

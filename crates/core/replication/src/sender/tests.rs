@@ -56,11 +56,16 @@ impl Script {
             ["up", node] => senders.connected(member(node.parse().unwrap()), *now, &mut out),
             ["down", node] => senders.disconnected(member(node.parse().unwrap())),
             ["read", at, end, bytes] => {
-                if !senders.read(stream(at), Offset(number(end)), unsigned(bytes), *now, &mut out) {
+                let (member, stream) = stream(at);
+                let end = Offset(number(end));
+                if !senders.read(member, stream, end, unsigned(bytes), *now, &mut out) {
                     return "unwanted".into();
                 }
             }
-            ["unsent", at] => senders.not_sent(stream(at), *now),
+            ["unsent", at] => {
+                let (member, stream) = stream(at);
+                senders.not_sent(member, stream, *now);
+            }
             ["probe"] => senders.probe(*now, &mut out),
             ["ack", at, durable, ref rest @ ..] => {
                 let (member, stream) = stream(at);
@@ -88,7 +93,7 @@ impl Script {
                     _ => panic!("{why}?"),
                 };
                 let (member, stream) = stream(at);
-                senders.refused((member.node, stream), &refusal, *now, &mut out);
+                senders.refused(member.node, stream, &refusal, *now, &mut out);
             }
             ["due"] => return senders.next_tick().map_or("never".into(), |at| at.0.to_string()),
             ["retries"] => return senders.has_only_retries().to_string(),

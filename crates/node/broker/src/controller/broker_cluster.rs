@@ -30,7 +30,7 @@ use crate::{
     },
     disk,
     nodes::TopicTerms,
-    peer::{PeerError, PeerIdentity, Subject},
+    peer::{PeerError, PeerIdentity, Recipient, Subject},
     peer_node as node,
     replica::{
         messages as members,
@@ -102,12 +102,14 @@ impl BrokerCluster {
     async fn ask(
         &self,
         node: NodeId,
-        how: (Lane, Subject),
+        lane: Lane,
+        subject: Subject,
         body: Bytes,
         limit: Duration,
     ) -> Result<Bytes, PeerError> {
         let (at, storage) = self.address_of(node)?;
-        let asked = self.0.peers.ask((&at.host, at.port), Some(storage), how, body, limit).await;
+        let to = Recipient { host: &at.host, port: at.port, storage: Some(storage) };
+        let asked = self.0.peers.ask(to, lane, subject, body, limit).await;
         Ok(asked?.1)
     }
 
@@ -190,8 +192,9 @@ impl Cluster for BrokerCluster {
             self.here(|broker| async move { broker.replicas.fence(request).await }).await?
         } else {
             let body = members::encode(&request);
-            let how = (Lane::Control, Subject::Fence);
-            members::decode_reply(&self.ask(node, how, body, FENCE_MAX).await?)?
+            members::decode_reply(
+                &self.ask(node, Lane::Control, Subject::Fence, body, FENCE_MAX).await?,
+            )?
         };
         Ok(reply.reports)
     }
@@ -210,9 +213,10 @@ impl Cluster for BrokerCluster {
         let reply: CopyReply = if to_member.node == self.0.identity.node {
             self.here(|broker| async move { broker.replicas.copy(order).await }).await?
         } else {
-            let how = (Lane::Copy, Subject::Copy);
             let body = members::encode(&order);
-            members::decode_reply(&self.ask(to_member.node, how, body, COPY_MAX).await?)?
+            members::decode_reply(
+                &self.ask(to_member.node, Lane::Copy, Subject::Copy, body, COPY_MAX).await?,
+            )?
         };
         Ok(reply.held)
     }
@@ -221,9 +225,8 @@ impl Cluster for BrokerCluster {
         if node == self.0.identity.node {
             return self.here(|broker| async move { broker.replicas.repair(order).await }).await;
         }
-        let how = (Lane::Copy, Subject::Repair);
         let body = members::encode(&order);
-        members::decode_reply(&self.ask(node, how, body, REPAIR_MAX).await?)
+        members::decode_reply(&self.ask(node, Lane::Copy, Subject::Repair, body, REPAIR_MAX).await?)
     }
 
     async fn order(&self, node: NodeId, orders: Orders) -> Result<(), PeerError> {
@@ -231,8 +234,9 @@ impl Cluster for BrokerCluster {
             self.here(|broker| async move { carry_out(&broker, orders).await }).await;
             return Ok(());
         }
-        let how = (Lane::Control, Subject::Roll);
-        let answer = self.ask(node, how, messages::encode(&orders), ORDER_MAX).await?;
+        let answer = self
+            .ask(node, Lane::Control, Subject::Roll, messages::encode(&orders), ORDER_MAX)
+            .await?;
         if answer.is_empty() {
             Err(PeerError::not_ready("the broker is still starting"))
         } else {
@@ -284,11 +288,13 @@ impl Cluster for BrokerCluster {
         let known = members.into_iter().find(|member| member.id == leader);
         let unknown = || PeerError::not_ready("the leader of the metadata quorum is unknown");
         let peer = known.ok_or_else(unknown)?.peer;
-        let at = (peer.host.as_str(), peer.port);
-        let how = (Lane::Control, Subject::Heartbeat);
         let storage = Some(StorageId::from(leader));
+        let recipient = Recipient { host: &peer.host, port: peer.port, storage };
         let body = |to: PeerIdentity| request.encode(to.level);
-        let asked = broker.peers.ask_in_form(at, storage, how, body, heartbeat::BEAT_MAX).await;
+        let asked = broker
+            .peers
+            .ask_in_form(recipient, Lane::Control, Subject::Heartbeat, body, heartbeat::BEAT_MAX)
+            .await;
         let (peer, answer) = asked?;
         BeatReply::decode(&answer, peer.level)
     }

@@ -451,7 +451,8 @@ impl ControllerState {
     /// The process of that broker is gone. Returns its fence, if it was not fenced yet.
     pub fn process_gone(
         &self,
-        (node, broker_epoch): (NodeId, BrokerEpoch),
+        node: NodeId,
+        broker_epoch: BrokerEpoch,
         now: UptimeMs,
     ) -> Option<Fence> {
         self.active.lock().as_mut()?.watch.process_gone(node, broker_epoch, now)

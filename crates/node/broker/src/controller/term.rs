@@ -412,9 +412,11 @@ impl<C: Cluster> ControllerTerm<C> {
             }
             Event::Probed { broker, ended, gone } => {
                 self.probing.remove(&broker);
-                self.state.settled(broker.0, ended);
+                let (node, broker_epoch) = broker;
+                self.state.settled(node, ended);
                 if gone == Gone::Yes
-                    && let Some(fence) = self.state.process_gone(broker, self.cluster.uptime())
+                    && let Some(fence) =
+                        self.state.process_gone(node, broker_epoch, self.cluster.uptime())
                 {
                     self.fence(fence);
                 }

@@ -17,7 +17,7 @@ use walrus_raft::{Lane, Progress, QuorumMember, RaftId, RaftPeer, Standing};
 use walrus_types::{NodeId, ReplicaId, StorageId};
 
 use super::{History, Note, Received, State, TICK};
-use crate::peer::{CallError, PeerIdentity, Subject};
+use crate::peer::{CallError, PeerIdentity, Recipient, Subject};
 
 /// Nodes whose marks do not change exchange notes at this interval.
 const IDLE_EVERY: Duration = Duration::from_secs(2);
@@ -112,17 +112,19 @@ impl History {
 
     /// Returns `None` for a node whose version has no marks.
     async fn call(&self, to: &QuorumMember) -> Result<Option<Note>, CallError> {
-        let at = (to.peer.host.as_str(), to.peer.port);
         let storage = StorageId::from(to.id);
+        let recipient =
+            Recipient { host: &to.peer.host, port: to.peer.port, storage: Some(storage) };
         let until = Instant::now() + EXCHANGE_MAX;
-        let there = self.peers.connect(at, Some(storage), Lane::Request, until).await?;
+        let there = self.peers.connect(recipient, Lane::Request, until).await?;
         if !there.level.knows(Feature::DiskHistory) {
             return Ok(None);
         }
-        let how = (Lane::Request, Subject::History);
         let limit = until.saturating_duration_since(Instant::now());
-        let (_, bytes) =
-            self.peers.ask(at, Some(storage), how, self.note_for(storage), limit).await?;
+        let (_, bytes) = self
+            .peers
+            .ask(recipient, Lane::Request, Subject::History, self.note_for(storage), limit)
+            .await?;
         // The response of a node that has not opened its disks is empty.
         let note = postcard::from_bytes(&bytes).map_err(Malformed::from);
         note.map(Some).map_err(|why| CallError::NoAnswer(why.to_string()))

@@ -16,7 +16,7 @@ use crate::{
     Broker,
     controller::messages::{self, Order, Orders},
     node_events,
-    peer::{Lane, Subject},
+    peer::{Lane, Recipient, Subject},
 };
 
 /// The pause between two looks at the segments that are not complete.
@@ -126,10 +126,10 @@ async fn order_rolls(broker: &Broker, metadata: &Metadata, leader: NodeId, order
         return;
     }
     let Some(node) = metadata.node(leader) else { return };
-    let at = (node.addresses.peer.host.as_str(), node.addresses.peer.port);
+    let at = &node.addresses.peer;
+    let to = Recipient { host: &at.host, port: at.port, storage: Some(node.storage) };
     let body = messages::encode(&Orders(orders));
-    let how = (Lane::Request, Subject::Roll);
-    if let Err(why) = broker.peers.ask(at, Some(node.storage), how, body, ORDER_MAX).await {
+    if let Err(why) = broker.peers.ask(to, Lane::Request, Subject::Roll, body, ORDER_MAX).await {
         debug!(%leader, %why, "cannot ask a leader to roll unproven segments; will retry");
     }
 }

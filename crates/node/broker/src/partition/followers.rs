@@ -203,8 +203,7 @@ impl Partition {
             }
             AppendAnswer::Refused { epoch: of, stream, refusal } if *of == epoch => {
                 debug!(partition = %self.id(), peer = %from.node, %refusal, "follower rejected an append");
-                let of = (from.node, *stream);
-                followers.senders.refused(of, refusal, now, &mut followers.effects);
+                followers.senders.refused(from.node, *stream, refusal, now, &mut followers.effects);
             }
             AppendAnswer::Refused { .. } => {}
         }
@@ -264,13 +263,13 @@ impl Partition {
         match effect {
             Effect::Send { to, stream } => {
                 let Tail { prev_end, batch, .. } = tail.expect("a batch was just appended");
-                self.push(core, (to, stream), Content::Batch(*prev_end, batch.clone()), now);
+                self.push(core, to, stream, Content::Batch(*prev_end, batch.clone()), now);
             }
             Effect::Ask { to, stream } => {
-                self.push(core, (to, stream), Content::Question, now);
+                self.push(core, to, stream, Content::Question, now);
             }
             Effect::SendHighWatermark { to, stream } => {
-                self.push(core, (to, stream), Content::HighWatermark, now);
+                self.push(core, to, stream, Content::HighWatermark, now);
             }
             Effect::ReadFromDisk { to, stream, from, bytes_max } => {
                 let segment = Arc::clone(&core.open);
@@ -300,7 +299,8 @@ impl Partition {
     fn push(
         &self,
         core: &mut Core,
-        (to, stream): (ReplicaId, u32),
+        to: ReplicaId,
+        stream: u32,
         content: Content,
         now: UptimeMs,
     ) -> bool {
@@ -314,7 +314,7 @@ impl Partition {
         let message = AppendMessage { partition: self.id(), base, append, batch, is_quiet };
         let pushed = self.context.streams().push(to, message);
         if !pushed && let Some(followers) = &mut core.followers {
-            followers.senders.not_sent((to, stream), now);
+            followers.senders.not_sent(to, stream, now);
         }
         pushed
     }
@@ -356,17 +356,17 @@ impl Partition {
             Ok(chunk) if chunk.total > 0 => {
                 let bytes = u64::try_from(chunk.total).unwrap_or(u64::MAX);
                 let effects = &mut followers.effects;
-                let wanted = followers.senders.read((to, stream), chunk.next, bytes, now, effects);
+                let wanted = followers.senders.read(to, stream, chunk.next, bytes, now, effects);
                 if wanted {
-                    self.push_all(&mut core, (to, stream), chunk, now);
+                    self.push_all(&mut core, to, stream, chunk, now);
                 }
             }
-            Ok(_nothing) => followers.senders.not_sent((to, stream), now),
+            Ok(_nothing) => followers.senders.not_sent(to, stream, now),
             Err(why) => {
                 if followers.read_warnings.admit(now) {
                     warn!(partition = %self.id(), node = %to.node, %why, "cannot read the records that a lagging follower needs");
                 }
-                followers.senders.not_sent((to, stream), now);
+                followers.senders.not_sent(to, stream, now);
             }
         }
         // This also schedules the tick that ends the pause after a read that has failed.
@@ -374,10 +374,10 @@ impl Partition {
     }
 
     /// Sends batches one by one until the stream is full.
-    fn push_all(&self, core: &mut Core, to: (ReplicaId, u32), chunk: Chunk, now: UptimeMs) {
+    fn push_all(&self, core: &mut Core, to: ReplicaId, stream: u32, chunk: Chunk, now: UptimeMs) {
         for batch in chunk.bytes.into_iter().flat_map(split_batches) {
             let header = BatchHeader::parse(&batch).expect("the store gives whole batches");
-            if !self.push(core, to, Content::Batch(header.base_offset, batch), now) {
+            if !self.push(core, to, stream, Content::Batch(header.base_offset, batch), now) {
                 return;
             }
         }

@@ -216,13 +216,13 @@ async fn seal_own(
         // The segment counts as empty, so the roll deletes its file.
         broker.replicas.keep_damaged_end(old).await.map_err(unavailable)?;
     }
-    let how = match decision.seen {
+    let (coverage, reason) = match decision.seen {
         Some(seen) => {
             (Coverage::Lossy { holders: vec![broker.replica_id()], seen }, Reason::Unsafe)
         }
         None => (Coverage::Quorum, Reason::Restart),
     };
-    let open = restart(broker, id, chain, sealed, how).await?;
+    let open = restart(broker, id, chain, sealed, coverage, reason).await?;
     // One event says for all partitions that the disk may have lost their last records.
     if decision.seen.is_some() && !evidence.may_be_short {
         report_lost_end(broker, id, sealed.end);
@@ -253,7 +253,7 @@ async fn given_up(
     let end = chain.open().key.base.max(chain.log_start());
     let sealed = SealedAt { end, bytes: 0, max_timestamp: TimestampMs::NONE };
     let lossy = Coverage::Lossy { holders: Vec::new(), seen: end };
-    let open = restart(broker, id, chain, sealed, (lossy, Reason::Unsafe)).await?;
+    let open = restart(broker, id, chain, sealed, lossy, Reason::Unsafe).await?;
     let producers = broker.replicas.fetch_producers(id, end).await;
     let producers = producers.map_err(|why| Unavailable::Loading(why.to_string().into()))?;
     let segment = broker.store.segment(open.key.of(id));
@@ -266,7 +266,8 @@ async fn restart(
     id: TopicPartition,
     chain: &walrus_metadata::Chain,
     sealed: SealedAt,
-    (coverage, reason): (Coverage, Reason),
+    coverage: Coverage,
+    reason: Reason,
 ) -> Result<walrus_metadata::Open, Unavailable> {
     let expected = chain.open().key.epoch;
     let roll = Roll {

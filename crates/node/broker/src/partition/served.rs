@@ -34,8 +34,10 @@ impl Served {
     /// [`Unavailable`].
     pub async fn open(
         broker: &Arc<Broker>,
-        (topic, index): (&TopicView, i32),
-        (rack, from): (&str, Offset),
+        topic: &TopicView,
+        index: i32,
+        rack: &str,
+        from: Offset,
         patience: EpochDeadline,
     ) -> Result<Self, Unavailable> {
         let id = TopicPartition { topic: topic.id(), partition: PartitionIndex(index) };

@@ -31,6 +31,7 @@ pub(super) use self::connect::{ConnectError, Opened};
 use super::{
     frame::{self, INCOMING_BYTES_MAX, Incoming, Kind, Outgoing, QUEUE_MAX, Subject},
     hello::{HelloRefusal, PeerIdentity},
+    recipient::Recipient,
     round_trips::RoundTrips,
     routes::Routes,
     tls::PeerTls,
@@ -170,61 +171,60 @@ impl Peers {
         self.me.subscribe()
     }
 
-    /// Sends a request to the broker at `host:port` and waits up to `limit` for the response, or
-    /// longer if the round trips to that broker are longer. With `expected`, only a broker with that
-    /// disk gets it.
+    /// Sends a request to a broker and waits up to `limit` for the response, or longer if the round
+    /// trips to that broker are longer.
     ///
     /// # Errors
     /// [`CallError`] tells whether the request may have been carried out.
     pub async fn ask(
         &self,
-        (host, port): (&str, u16),
-        expected: Option<StorageId>,
-        (lane, subject): (Lane, Subject),
+        to: Recipient<'_>,
+        lane: Lane,
+        subject: Subject,
         body: Bytes,
         limit: Duration,
     ) -> Result<(PeerIdentity, Bytes), CallError> {
-        self.exchange(Cause::Control, (host, port), expected, (lane, subject), |_peer| body, limit)
-            .await
+        self.exchange(Cause::Control, to, lane, subject, |_peer| body, limit).await
     }
 
     /// Like [`Peers::ask`], for a request whose bytes have another cause than [`Cause::Control`].
     pub(crate) async fn ask_for(
         &self,
         cause: Cause,
-        at: (&str, u16),
-        expected: Option<StorageId>,
-        how: (Lane, Subject),
+        to: Recipient<'_>,
+        lane: Lane,
+        subject: Subject,
         body: Bytes,
         limit: Duration,
     ) -> Result<(PeerIdentity, Bytes), CallError> {
-        self.exchange(cause, at, expected, how, |_peer| body, limit).await
+        self.exchange(cause, to, lane, subject, |_peer| body, limit).await
     }
 
     /// Like [`Peers::ask`], with a body that depends on the other broker: see
     /// [`PeerIdentity::level`].
     pub async fn ask_in_form(
         &self,
-        at: (&str, u16),
-        expected: Option<StorageId>,
-        how: (Lane, Subject),
+        to: Recipient<'_>,
+        lane: Lane,
+        subject: Subject,
         body: impl FnOnce(PeerIdentity) -> Bytes + Send,
         limit: Duration,
     ) -> Result<(PeerIdentity, Bytes), CallError> {
-        self.exchange(Cause::Control, at, expected, how, body, limit).await
+        self.exchange(Cause::Control, to, lane, subject, body, limit).await
     }
 
     async fn exchange(
         &self,
         cause: Cause,
-        (host, port): (&str, u16),
-        expected: Option<StorageId>,
-        (lane, subject): (Lane, Subject),
+        to: Recipient<'_>,
+        lane: Lane,
+        subject: Subject,
         body: impl FnOnce(PeerIdentity) -> Bytes + Send,
         limit: Duration,
     ) -> Result<(PeerIdentity, Bytes), CallError> {
         let until = Instant::now() + limit;
-        let live = self.live_to((host, port), expected, lane, until).await?;
+        let Recipient { host, port, .. } = to;
+        let live = self.live_to(to, lane, until).await?;
         let count = |body_bytes: usize| {
             self.racks.count(cause, live.locality.get(), frame::PREFIX_BYTES + body_bytes);
         };
@@ -260,21 +260,20 @@ impl Peers {
     /// Opens the connection that [`Peers::ask`] would use, and returns who is at its other end.
     pub(crate) async fn connect(
         &self,
-        at: (&str, u16),
-        expected: Option<StorageId>,
+        to: Recipient<'_>,
         lane: Lane,
         until: Instant,
     ) -> Result<PeerIdentity, CallError> {
-        Ok(self.live_to(at, expected, lane, until).await?.peer)
+        Ok(self.live_to(to, lane, until).await?.peer)
     }
 
     async fn live_to(
         &self,
-        (host, port): (&str, u16),
-        expected: Option<StorageId>,
+        to: Recipient<'_>,
         lane: Lane,
         until: Instant,
     ) -> Result<Arc<Live>, CallError> {
+        let Recipient { host, port, storage: expected } = to;
         let storage = if connect::is_name(host) { expected } else { None };
         let slot = self.slot(SlotKey { host: host.to_owned(), port, lane, storage })?;
         let late = || CallError::NotSent(format!("{host}:{port}: connection timed out"));
@@ -351,7 +350,7 @@ impl Peers {
             // An attempt that outlasts its request continues in the background, for the next one.
             let connecting = self.runtimes().of(lane).spawn(async move {
                 let opened = match expected {
-                    Some(storage) => peers.open_to(me, (&at, port), storage, lane).await?,
+                    Some(storage) => peers.open_to(me, &at, port, storage, lane).await?,
                     None => peers.open(me, &at, port, lane).await?,
                 };
                 debug!(host = at, port, peer = %opened.peer.node, ?lane, "connected to a broker");
@@ -375,9 +374,9 @@ impl Transport for Peers {
     ) -> BoxFuture<'_, Result<Bytes, CallError>> {
         Box::pin(async move {
             let host = to.peer.host.as_str();
-            let storage = StorageId::from(to.member);
-            let at = (host, to.peer.port);
-            let asked = self.ask(at, Some(storage), (lane, Subject::Raft), request, limit).await;
+            let storage = Some(StorageId::from(to.member));
+            let recipient = Recipient { host, port: to.peer.port, storage };
+            let asked = self.ask(recipient, lane, Subject::Raft, request, limit).await;
             asked.map(|(_peer, answer)| answer)
         })
     }

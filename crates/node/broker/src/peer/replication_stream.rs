@@ -373,7 +373,7 @@ impl ReplicationStreams {
         let mut named = self.peers.watch_me();
         let me = *named.borrow_and_update();
         let opened =
-            self.peers.open_to(me, (&peer.host, peer.port), peer.storage, Lane::Append).await;
+            self.peers.open_to(me, &peer.host, peer.port, peer.storage, Lane::Append).await;
         let Opened { peer: there, mut reader, mut half, socket, .. } = match opened {
             Ok(opened) => opened,
             Err(why) => return why.into(),

@@ -173,15 +173,17 @@ impl Drop for ReportEnded {
 
 /// Accepts connections while it is polled, with TLS if there is a certificate.
 pub fn accept(
-    port: (TcpListener, Option<Arc<PeerTls>>),
+    listener: TcpListener,
+    tls: Option<Arc<PeerTls>>,
     handler: Arc<dyn PeerHandler>,
     tasks: Tasks,
 ) -> BoxFuture<'static, ()> {
-    Box::pin(accept_all(port, handler, tasks))
+    Box::pin(accept_all(listener, tls, handler, tasks))
 }
 
 async fn accept_all(
-    (listener, tls): (TcpListener, Option<Arc<PeerTls>>),
+    listener: TcpListener,
+    tls: Option<Arc<PeerTls>>,
     handler: Arc<dyn PeerHandler>,
     tasks: Tasks,
 ) {

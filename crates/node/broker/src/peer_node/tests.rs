@@ -38,7 +38,7 @@ impl Node {
         let serves = PeerNode::new(Arc::clone(&peers));
         let tasks = Tasks::default();
         let accepting =
-            server::accept((listener, None), Arc::<PeerNode>::clone(&serves), tasks.clone());
+            server::accept(listener, None, Arc::<PeerNode>::clone(&serves), tasks.clone());
         tasks.spawn("peers", accepting);
         Self { number, port, peers, serves, metadata: None, tasks }
     }

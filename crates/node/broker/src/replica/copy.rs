@@ -27,7 +27,7 @@ use super::{
     segment::{NotTaken, Replica},
 };
 use crate::{
-    peer::{PeerError, Peers, Subject},
+    peer::{PeerError, Peers, Recipient, Subject},
     wait,
 };
 
@@ -77,10 +77,9 @@ impl Sources for PeerSources {
             | Wanted::Producers(ProducersRequest { storage, .. }) => *storage,
         };
         Box::pin(async move {
-            let how = (Lane::Copy, Subject::Read);
             let body = messages::encode(&wanted);
-            let asked =
-                peers.ask_for(cause, (&host, port), Some(storage), how, body, READ_MAX).await;
+            let to = Recipient { host: &host, port, storage: Some(storage) };
+            let asked = peers.ask_for(cause, to, Lane::Copy, Subject::Read, body, READ_MAX).await;
             let (_peer, found) = asked?;
             messages::decode_found(&found)
         })
@@ -182,7 +181,7 @@ impl Replicas {
         let replica = replica.map_err(|why| PeerError::Failed(format!("{id}: {why}")))?;
         let source_gone = wait::until_gone(self.metadata.clone(), from_member.node);
         let _turn = wait::unless(source_gone, self.jobs.seal_turn()).await?;
-        let copied = self.copy_until_durable(&replica, (from_member, from_addr), to).await;
+        let copied = self.copy_until_durable(&replica, from_member, from_addr, to).await;
         copied.map_err(|why| why.with_source(from_member.node))?;
         let held = match replica.answer_fence(&self.fences) {
             Ok(FenceAnswer::Held(held)) => Some(held),
@@ -216,7 +215,7 @@ impl Replicas {
         let mut failed = "no other broker has a replica".to_owned();
         for source in reading_order(&metadata, &members, self.me.node) {
             let Some(at) = peer_address(&metadata, source) else { continue };
-            match self.copy_until_durable(replica, (source, at), sealed.end).await {
+            match self.copy_until_durable(replica, source, at, sealed.end).await {
                 Ok(()) => return Ok(()),
                 Err(CopyError::Source(why)) => failed = format!("{}: {why}", source.node),
                 Err(CopyError::Here(why)) => return Err(why),
@@ -256,11 +255,12 @@ impl Replicas {
     async fn copy_until_durable(
         &self,
         replica: &Arc<Replica>,
-        source: (ReplicaId, PeerAddress),
+        source: ReplicaId,
+        at: PeerAddress,
         to: Offset,
     ) -> Result<(), CopyError> {
         let target = OpenReplica { replicas: self, replica, to };
-        self.copy_from(source, &target, to, None).await?;
+        self.copy_from(source, at, &target, to, None).await?;
         self.ensure_durable(replica, to).await.map_err(CopyError::Here)
     }
 
@@ -283,7 +283,8 @@ impl Replicas {
     /// fenced or restarts.
     pub(super) async fn copy_from<T: CopyTarget>(
         &self,
-        (source, at): (ReplicaId, PeerAddress),
+        source: ReplicaId,
+        at: PeerAddress,
         target: &T,
         to: Offset,
         mut pace: Option<&mut Pace>,

@@ -219,8 +219,8 @@ impl Replicas {
         }
         let read = Arc::clone(&segment);
         let turn = self.jobs.turn().await;
-        let expected = (sealed.end, sealed.bytes, sealed.digest);
-        let found = blocking(move || read_back(&read, expected)).await?;
+        let Sealed { end, bytes, digest, .. } = sealed;
+        let found = blocking(move || read_back(&read, end, bytes, digest)).await?;
         drop(turn);
         match found {
             Ok(whole) => {
@@ -295,10 +295,9 @@ impl Replicas {
         let mut failed = "no replica can be read".to_owned();
         for source in reading_order(&metadata, &order.sources, self.me.node) {
             let Some(at) = peer_address(&metadata, source) else { continue };
-            let source = (source, at);
             let target = NewCopy(segment);
-            let node = source.0.node;
-            match self.copy_from(source, &target, sealed.end, Some(&mut pace)).await {
+            let node = source.node;
+            match self.copy_from(source, at, &target, sealed.end, Some(&mut pace)).await {
                 Ok(()) => {
                     let table = self.table_from(order, sealed.end).await;
                     return self.close(segment, sealed.end, table).await;
@@ -459,7 +458,9 @@ fn close(segment: &Arc<Segment>, end: Offset, table: Option<Bytes>) -> Result<()
 /// Blocks on the disk.
 pub(super) fn read_back(
     segment: &Segment,
-    (end, length, known): (Offset, u64, Option<Digest>),
+    end: Offset,
+    length: u64,
+    known: Option<Digest>,
 ) -> Result<Whole, PeerError> {
     let mut next = segment.id().base;
     let mut bytes = 0_u64;

@@ -58,6 +58,6 @@ impl Replicas {
         self.close(&segment, end, Some(table)).await?;
         let _read_back_turn = self.jobs.read_back_turn().await;
         let _turn = self.jobs.turn().await;
-        blocking(move || read_back(&segment, (end, length, Some(digest)))).await?.map(|_: Whole| ())
+        blocking(move || read_back(&segment, end, length, Some(digest))).await?.map(|_: Whole| ())
     }
 }

@@ -118,7 +118,8 @@ impl Peers {
     pub(in crate::peer) fn open_to<'a>(
         &'a self,
         me: PeerIdentity,
-        (host, port): (&'a str, u16),
+        host: &'a str,
+        port: u16,
         storage: StorageId,
         lane: Lane,
     ) -> BoxFuture<'a, Result<Opened, ConnectError>> {

@@ -145,7 +145,7 @@ impl Node {
         let (sender, came) = mpsc::unbounded_channel();
         let keeper = Keeper { name: identity(MEMBER), answers, came: sender };
         let tasks = Tasks::default();
-        tasks.spawn("peers", server::accept((listener, None), Arc::new(keeper), tasks.clone()));
+        tasks.spawn("peers", server::accept(listener, None, Arc::new(keeper), tasks.clone()));
         Self { port, tasks, came }
     }
 

@@ -7,7 +7,7 @@ use walrus_replication::Refusal;
 use walrus_types::{BrokerEpoch, ClusterId, Epoch, NodeId, StorageId, TopicPartition};
 
 use super::*;
-use crate::peer::{AppendAnswer, Peers, append::decode_answers};
+use crate::peer::{AppendAnswer, Peers, Recipient, append::decode_answers};
 
 const SOON: Duration = Duration::from_secs(10);
 
@@ -55,13 +55,16 @@ async fn server() -> (u16, Tasks) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     let tasks = Tasks::default();
-    tasks.spawn("peers", accept((listener, None), Arc::new(Echo), tasks.clone()));
+    tasks.spawn("peers", accept(listener, None, Arc::new(Echo), tasks.clone()));
     (port, tasks)
 }
 
+const fn any_at(port: u16) -> Recipient<'static> {
+    Recipient { host: "127.0.0.1", port, storage: None }
+}
+
 async fn ask(peers: &Peers, port: u16, body: &'static str) -> Result<Bytes, CallError> {
-    let how = (Lane::Control, Subject::Raft);
-    let asked = peers.ask(("127.0.0.1", port), None, how, body.into(), SOON).await;
+    let asked = peers.ask(any_at(port), Lane::Control, Subject::Raft, body.into(), SOON).await;
     asked.map(|(_peer, answer)| answer)
 }
 
@@ -69,9 +72,9 @@ async fn ask(peers: &Peers, port: u16, body: &'static str) -> Result<Bytes, Call
 async fn an_answer_finds_who_asked_while_others_wait() {
     let (port, _tasks) = server().await;
     let peers = Peers::new(identity(2));
-    let how = (Lane::Control, Subject::Raft);
-    let at = ("127.0.0.1", port);
-    let hangs = peers.ask(at, None, how, "wait".into(), Duration::from_millis(300));
+    let to = any_at(port);
+    let hangs =
+        peers.ask(to, Lane::Control, Subject::Raft, "wait".into(), Duration::from_millis(300));
     let (hung, first, second) =
         tokio::join!(hangs, ask(&peers, port, "one"), ask(&peers, port, "two"));
     assert_eq!((first, second), (Ok("one".into()), Ok("two".into())));
@@ -83,7 +86,7 @@ async fn an_answer_finds_who_asked_while_others_wait() {
 async fn a_connection_may_take_longer_than_a_question_waits() {
     let (port, _tasks) = server().await;
     let far = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let at = ("127.0.0.1", far.local_addr().unwrap().port());
+    let to = any_at(far.local_addr().unwrap().port());
     let passes_on = async {
         loop {
             let (mut near, _) = far.accept().await.unwrap();
@@ -95,9 +98,12 @@ async fn a_connection_may_take_longer_than_a_question_waits() {
         }
     };
     let peers = Peers::new(identity(2));
-    let how = (Lane::Control, Subject::Raft);
     let asks = async {
-        while peers.ask(at, None, how, "x".into(), Duration::from_millis(100)).await.is_err() {}
+        while peers
+            .ask(to, Lane::Control, Subject::Raft, "x".into(), Duration::from_millis(100))
+            .await
+            .is_err()
+        {}
     };
     tokio::select! {
         () = passes_on => {}
@@ -109,11 +115,10 @@ async fn a_connection_may_take_longer_than_a_question_waits() {
 async fn nobody_but_the_expected_disk_is_asked() {
     let (port, _tasks) = server().await;
     let peers = Peers::new(identity(2));
-    let how = (Lane::Control, Subject::Raft);
     for (expected, sent) in [(1, true), (9, false)] {
         let expected = StorageId(Uuid::from_u128(expected));
-        let at = ("127.0.0.1", port);
-        let asked = peers.ask(at, Some(expected), how, "x".into(), SOON).await;
+        let to = Recipient { storage: Some(expected), ..any_at(port) };
+        let asked = peers.ask(to, Lane::Control, Subject::Raft, "x".into(), SOON).await;
         assert_eq!(asked.is_ok(), sent, "{asked:?}");
         assert!(sent || matches!(asked, Err(CallError::NotSent(_))));
     }
@@ -144,7 +149,7 @@ async fn a_lost_connection_is_no_answer_and_the_next_request_makes_another() {
     assert!(matches!(refused, Err(CallError::NotSent(_))), "nobody listens any more: {refused:?}");
     let listener = TcpListener::bind(("127.0.0.1", port)).await.unwrap();
     let again = Tasks::default();
-    again.spawn("peers", accept((listener, None), Arc::new(Echo), again.clone()));
+    again.spawn("peers", accept(listener, None, Arc::new(Echo), again.clone()));
     assert_eq!(ask(&peers, port, "x").await, Ok("x".into()));
 }
 
@@ -191,9 +196,9 @@ async fn another_broker_epoch_uses_another_connection() {
     let (port, _tasks) = server().await;
     let peers = Peers::new(identity(2));
     assert_eq!(ask(&peers, port, "epoch").await, Ok("1".into()));
-    let at = ("127.0.0.1", port);
-    let how = (Lane::Control, Subject::Raft);
-    let hangs = peers.ask(at, None, how, "wait".into(), Duration::from_millis(300));
+    let to = any_at(port);
+    let hangs =
+        peers.ask(to, Lane::Control, Subject::Raft, "wait".into(), Duration::from_millis(300));
     let (hung, asked) = tokio::join!(hangs, async {
         tokio::task::yield_now().await;
         peers.set_broker_epoch(BrokerEpoch(2));
@@ -256,7 +261,8 @@ const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 
 async fn ask_by_name(peers: &Peers, port: u16, node: i32, lane: Lane) -> Result<(), CallError> {
     let expected = Some(identity(node).storage);
-    peers.ask((NAME, port), expected, (lane, Subject::Raft), "x".into(), SOON).await.map(drop)
+    let to = Recipient { host: NAME, port, storage: expected };
+    peers.ask(to, lane, Subject::Raft, "x".into(), SOON).await.map(drop)
 }
 
 #[tokio::test]

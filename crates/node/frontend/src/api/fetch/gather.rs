@@ -366,9 +366,9 @@ impl Gathering {
         let (topic, index) = key;
         match self.view(topic) {
             Ok(view) => {
-                let of = (&view, *index);
-                let reader = (self.rack.as_str(), from);
-                let opened = Served::open(&self.frontend.broker, of, reader, self.patience).await;
+                let broker = &self.frontend.broker;
+                let opened =
+                    Served::open(broker, &view, *index, &self.rack, from, self.patience).await;
                 (Some(view), opened.map_err(|why| Refusal::from(&why)))
             }
             Err(refusal) => (None, Err(refusal)),
