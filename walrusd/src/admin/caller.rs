@@ -150,7 +150,8 @@ impl Remembered {
         &self,
         operator: &Operator,
         users: Users,
-        (address, port): (IpAddr, &str),
+        address: IpAddr,
+        port: &str,
         encoded: &str,
     ) -> Option<String> {
         let digest = login::token_digest(encoded);
@@ -186,7 +187,8 @@ impl Remembered {
 /// [`TokenError`].
 pub(super) async fn of_provider_token(
     operator: &Operator,
-    (address, port): (IpAddr, &str),
+    address: IpAddr,
+    port: &str,
     token: &str,
 ) -> Result<Identity, TokenError> {
     let Users { provider, now, .. } = operator.frontend.users();
@@ -264,7 +266,7 @@ async fn of_header(
     let secret = secret.trim();
     if scheme.eq_ignore_ascii_case("basic") {
         let users = operator.frontend.users();
-        let name = remembered.user(operator, users, (caller.address.ip(), PORT), secret).await;
+        let name = remembered.user(operator, users, caller.address.ip(), PORT, secret).await;
         let identity = Identity::of_user(&name.ok_or_else(invalid_login)?);
         return Ok(Who::of_user(operator, LoginKind::Password, identity));
     }
@@ -300,7 +302,7 @@ async fn of_jwt(operator: &Operator, caller: &Caller, token: &str) -> Result<Who
         let why = "a token of the identity provider is accepted only with TLS";
         return Err(ApiError::new(Code::NotLoggedIn, why).hint("use https://"));
     }
-    match of_provider_token(operator, (caller.address.ip(), PORT), token).await {
+    match of_provider_token(operator, caller.address.ip(), PORT, token).await {
         Ok(identity) => Ok(Who::of_user(operator, LoginKind::Provider, identity)),
         // The token may be right, so the client keeps it and tries another node.
         Err(why @ TokenError::NoKeySet) => Err(ApiError::new(Code::Unavailable, why.to_string())

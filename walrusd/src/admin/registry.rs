@@ -202,10 +202,10 @@ impl Port {
         let user = match &*scheme.to_ascii_lowercase() {
             "basic" if logins.have_password() => {
                 let users = operator.frontend.users_at(Default::default());
-                self.remembered.user(operator, users, (address, PORT), secret).await
+                self.remembered.user(operator, users, address, PORT, secret).await
             }
             "bearer" if logins.has(Login::OauthBearer) => {
-                let checked = of_provider_token(operator, (address, PORT), secret).await;
+                let checked = of_provider_token(operator, address, PORT, secret).await;
                 return checked.map_err(|why| why.to_string());
             }
             _ => None,

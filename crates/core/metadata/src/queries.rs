@@ -190,7 +190,7 @@ impl Metadata {
     }
 
     /// Whether the record at an offset of a partition is older than a restore or a recovery.
-    pub fn is_before_restore(&self, (id, at): (TopicPartition, Offset)) -> bool {
+    pub fn is_before_restore(&self, id: TopicPartition, at: Offset) -> bool {
         let Some(chain) = self.partition(id) else { return false };
         chain.inherited.iter().any(|inherited| at < inherited.end)
     }
@@ -199,7 +199,8 @@ impl Metadata {
     /// of the groups' partition `log` and was written before a restore.
     pub fn commit_max(
         &self,
-        (log, at): (TopicPartition, Offset),
+        log: TopicPartition,
+        at: Offset,
         topic: &str,
         index: PartitionIndex,
     ) -> Option<Offset> {

@@ -63,7 +63,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let mut allowed = 0_u32;
     for (principal, topic) in asked.iter().cycle().take(DECISIONS as usize) {
         let who = Requester { principal, user_groups, host };
-        let decision = rights.decide(who, Operation::Read, (ResourceType::Topic, topic));
+        let decision = rights.decide(who, Operation::Read, ResourceType::Topic, topic);
         allowed += u32::from(decision.allowed);
     }
     let each = began.elapsed() / DECISIONS;

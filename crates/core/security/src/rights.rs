@@ -196,7 +196,8 @@ impl Rights {
         &self,
         who: Requester<'_>,
         operation: Operation,
-        (resource, name): (ResourceType, &str),
+        resource: ResourceType,
+        name: &str,
     ) -> Decision {
         if self.is_super_user(who) {
             return Decision { allowed: true, because: Because::SuperUser };
@@ -221,7 +222,7 @@ impl Rights {
                 && let Some((topic, "key" | "value")) = name.rsplit_once('-')
                 && !name.starts_with(':') =>
             {
-                let of_topic = self.decide(who, operation, (ResourceType::Topic, topic));
+                let of_topic = self.decide(who, operation, ResourceType::Topic, topic);
                 if is_protected && of_topic.because == Because::Unprotected {
                     Decision { allowed: false, because: Because::NoRule }
                 } else {
@@ -347,11 +348,14 @@ mod tests {
             let words: Vec<&str> = asked.split(' ').collect();
             let [who, operation, resource, name] = words[..] else { panic!("{asked}") };
             let principal = &crate::user(who);
-            let resource = (resource.parse().unwrap(), name);
             for host in [HERE, IpAddr::V6(Ipv4Addr::new(10, 0, 0, 1).to_ipv6_mapped())] {
                 let who = Requester { principal, user_groups: UserGroups::NONE, host };
-                let decided =
-                    rights(rules, false).decide(who, operation.parse().unwrap(), resource);
+                let decided = rights(rules, false).decide(
+                    who,
+                    operation.parse().unwrap(),
+                    resource.parse().unwrap(),
+                    name,
+                );
                 assert_eq!(decided.allowed, expected, "{rules:?}: {asked}: {decided:?}");
             }
         }
@@ -380,7 +384,7 @@ mod tests {
             let user_groups = &member_of.split(' ').map(str::to_owned).collect();
             let who = Requester { principal: "User:alice", user_groups, host: HERE };
             let decided =
-                rights(rules, false).decide(who, Operation::Read, (ResourceType::Topic, "payroll"));
+                rights(rules, false).decide(who, Operation::Read, ResourceType::Topic, "payroll");
             assert_eq!(decided.allowed, expected, "{rules:?} for {member_of}: {decided:?}");
         }
     }
@@ -389,14 +393,14 @@ mod tests {
     fn a_rule_for_a_user_group_protects_its_resource_from_everybody_else() {
         let who = Requester { principal: "User:alice", user_groups: UserGroups::NONE, host: HERE };
         let rights = rights(&["allow @sales read topic taken"], true);
-        assert!(!rights.decide(who, Operation::Read, (ResourceType::Topic, "taken")).allowed);
+        assert!(!rights.decide(who, Operation::Read, ResourceType::Topic, "taken").allowed);
     }
 
     #[test]
     fn a_resource_without_rules_is_open_only_where_that_is_set() {
         let who = Requester { principal: "User:alice", user_groups: UserGroups::NONE, host: HERE };
         let read = |rights: &Rights, topic| {
-            rights.decide(who, Operation::Read, (ResourceType::Topic, topic)).allowed
+            rights.decide(who, Operation::Read, ResourceType::Topic, topic).allowed
         };
         let rules = ["allow bob read topic taken"];
         assert!(read(&rights(&rules, true), "free") && !read(&rights(&rules, true), "taken"));

@@ -387,7 +387,7 @@ impl Coordinator {
         if let State::Prepare(ending) = transaction.state {
             let mut next = transaction.completed(ending);
             let partitions = transaction.partitions.len();
-            next.history.end((transaction.producer, ending), partitions, ends, &*self.logs);
+            next.history.end(transaction.producer, ending, partitions, ends, &*self.logs);
             self.change(id, next, at, out);
         }
     }

@@ -147,7 +147,8 @@ impl History {
     /// where, as far as that is known.
     pub(crate) fn end(
         &mut self,
-        (producer, ending): (Producer, Ending),
+        producer: Producer,
+        ending: Ending,
         partitions: usize,
         ends: &[LogEnd],
         logs: &dyn Logs,

@@ -62,7 +62,7 @@ pub(super) async fn test(
         None => IpAddr::V4(Ipv4Addr::LOCALHOST),
     };
     let rights = operator.frontend.authorizer.rights(operator.broker.metadata().security());
-    let of = (word("resource", &resource)?, name.as_str());
+    let resource = word("resource", &resource)?;
     // A user group stands for a member who has no ACLs of its own.
     let as_member = user_group_in(&principal).map(str::to_owned);
     let user_groups = &member_of.into_iter().chain(as_member).collect();
@@ -72,7 +72,7 @@ pub(super) async fn test(
         let because = format!("certificates with O={ADMINS} are above the rules");
         return Ok(Reply(RuleDecision { allowed: true, because, rule: None }));
     }
-    let decision = rights.decide(who, operation, of);
+    let decision = rights.decide(who, operation, resource, &name);
     let (because, rule) = match &decision.because {
         Because::SuperUser => ("a super user may do everything".to_owned(), None),
         Because::Rule(rule) => (rule.to_string(), Some(Arc::clone(rule))),

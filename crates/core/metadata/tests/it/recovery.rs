@@ -101,7 +101,7 @@ fn clients_and_groups_that_have_seen_more_learn_of_the_cut() {
     assert!(metadata.next_producer().0 > cluster().next_producer().0 + 1_000_000);
     assert_eq!(metadata.schemas().id_max(), walrus_metadata::schemas::ID_JUMP);
     let name = &metadata.topic(partition(0).topic).unwrap().name;
-    let limit = |at| metadata.commit_max((partition(0), Offset(at)), name, PartitionIndex(0));
+    let limit = |at| metadata.commit_max(partition(0), Offset(at), name, PartitionIndex(0));
     assert_eq!([limit(24), limit(25)], [Some(Offset(25)), None]);
 }
 

@@ -195,17 +195,17 @@ impl Access {
 
     /// Whether a list may contain this topic.
     pub fn sees_topic(&self, name: &str) -> bool {
-        self.sees((ResourceType::Topic, name), |needs| needs.topic)
+        self.sees(ResourceType::Topic, name, |needs| needs.topic)
     }
 
     /// Whether a list may contain this group.
     pub fn sees_group(&self, name: &str) -> bool {
-        self.sees((ResourceType::Group, name), |needs| needs.group)
+        self.sees(ResourceType::Group, name, |needs| needs.group)
     }
 
     /// Whether a list may contain this transactional id.
     pub fn sees_transactional_id(&self, name: &str) -> bool {
-        self.sees((ResourceType::TransactionalId, name), |needs| needs.transactional_id)
+        self.sees(ResourceType::TransactionalId, name, |needs| needs.transactional_id)
     }
 
     /// Whether the client may create this topic by using it.
@@ -214,7 +214,7 @@ impl Access {
     /// `TOPIC_AUTHORIZATION_FAILED`.
     pub fn create_topic(&self, name: &str) -> Result<(), Refusal> {
         let Some(checked) = &self.0 else { return Ok(()) };
-        if checked.allows(Operation::Create, (ResourceType::Cluster, CLUSTER)) {
+        if checked.allows(Operation::Create, ResourceType::Cluster, CLUSTER) {
             return Ok(());
         }
         checked.judge(Operation::Create, ResourceType::Topic, name)
@@ -250,7 +250,7 @@ impl Access {
             return all;
         };
         let allowed = Operation::ALL.iter().filter(|operation| {
-            all & (1 << operation.code()) != 0 && checked.allows(**operation, (resource, name))
+            all & (1 << operation.code()) != 0 && checked.allows(**operation, resource, name)
         });
         allowed.fold(0, |bits, operation| bits | 1 << operation.code())
     }
@@ -272,7 +272,8 @@ impl Access {
 
     fn sees(
         &self,
-        of: (ResourceType, &str),
+        resource: ResourceType,
+        name: &str,
         operation: impl Fn(Needs) -> Option<Operation>,
     ) -> bool {
         let Some(checked) = self.0.as_ref().filter(|checked| !checked.only_logs) else {
@@ -280,7 +281,7 @@ impl Access {
         };
         let needs = checked.needs();
         operation(needs).is_none_or(|operation| {
-            needs.either && checked.allows_all(needs) || checked.allows(operation, of)
+            needs.either && checked.allows_all(needs) || checked.allows(operation, resource, name)
         })
     }
 }
@@ -314,15 +315,15 @@ impl Checked {
     }
 
     /// Whether a rule allows it; nothing is logged.
-    fn allows(&self, operation: Operation, of: (ResourceType, &str)) -> bool {
-        self.rights.decide(self.requester(), operation, of).allowed
+    fn allows(&self, operation: Operation, resource: ResourceType, name: &str) -> bool {
+        self.rights.decide(self.requester(), operation, resource, name).allowed
     }
 
     /// Whether the permission on the cluster is enough.
     fn allows_all(&self, needs: Needs) -> bool {
         needs
             .cluster
-            .is_some_and(|operation| self.allows(operation, (ResourceType::Cluster, CLUSTER)))
+            .is_some_and(|operation| self.allows(operation, ResourceType::Cluster, CLUSTER))
     }
 
     fn judge(
@@ -331,7 +332,7 @@ impl Checked {
         resource: ResourceType,
         name: &str,
     ) -> Result<(), Refusal> {
-        let decision = self.rights.decide(self.requester(), operation, (resource, name));
+        let decision = self.rights.decide(self.requester(), operation, resource, name);
         if decision.allowed {
             return Ok(());
         }
@@ -362,7 +363,7 @@ impl Checked {
         }
         let denial = Denied { identity, api: *api, operation, resource, name };
         let of_all_topics = || {
-            self.rights.decide(self.requester(), Operation::Write, (ResourceType::Topic, WILDCARD))
+            self.rights.decide(self.requester(), Operation::Write, ResourceType::Topic, WILDCARD)
         };
         let is_unexplained = denial.is_of_producer_id() && decision.because == Because::NoRule;
         let decision = if is_unexplained { of_all_topics() } else { decision };

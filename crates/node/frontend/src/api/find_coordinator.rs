@@ -83,7 +83,7 @@ pub(crate) fn begin(
             let may =
                 if kind == GROUP { access.group(&key) } else { access.transactional_id(&key) };
             let outcome = match may {
-                Ok(()) => endpoint(&frontend, &endpoints, (kind, &key), &mut leader_wait).await,
+                Ok(()) => endpoint(&frontend, &endpoints, kind, &key, &mut leader_wait).await,
                 Err(refusal) => Err(refusal),
             };
             found.push((key, outcome));
@@ -95,10 +95,11 @@ pub(crate) fn begin(
 async fn endpoint(
     frontend: &Arc<Frontend>,
     endpoints: &[Endpoint],
-    of: (i8, &str),
+    kind: i8,
+    key: &str,
     leader_wait: &mut LeaderWait<'_>,
 ) -> Result<Endpoint, Refusal> {
-    let coordinator = coordinator(frontend, of, leader_wait).await;
+    let coordinator = coordinator(frontend, kind, key, leader_wait).await;
     let coordinator = coordinator.map_err(|why| Refusal::from(&why))?;
     let known = endpoints.iter().find(|endpoint| Some(endpoint.id) == coordinator);
     known.cloned().ok_or_else(|| {
@@ -120,7 +121,8 @@ async fn endpoint(
 /// waits a moment for the new coordinator, and then reports that there is none.
 async fn coordinator(
     frontend: &Arc<Frontend>,
-    (kind, key): (i8, &str),
+    kind: i8,
+    key: &str,
     leader_wait: &mut LeaderWait<'_>,
 ) -> Result<Option<NodeId>, Unready> {
     loop {

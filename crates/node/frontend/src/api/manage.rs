@@ -91,7 +91,8 @@ impl Frontend {
     /// the removal of an unknown name.
     pub fn configs_command(
         &self,
-        known: (&Metadata, &Settings),
+        metadata: &Metadata,
+        settings: &Settings,
         resource: &Resource<'_>,
         values: &Values,
     ) -> Result<Command, Refusal> {
@@ -102,7 +103,9 @@ impl Frontend {
             let operation = if value.is_some() { Operation::Set } else { Operation::Delete };
             (name.as_str(), operation, value.as_deref())
         });
-        configs::command(self, known, resource, |set, rules| change::alter(set, rules, operations))
+        configs::command(self, metadata, settings, resource, |set, rules| {
+            change::alter(set, rules, operations)
+        })
     }
 
     /// Places `more` partitions for a topic that has `has` partitions. Returns their placements and

@@ -55,10 +55,10 @@ impl Coordinates for Shard {
             let metadata = broker.metadata();
             let now = broker.clock.now();
             let mut replay = |stored: log::Stored<'_>| {
-                let place = (partition.id(), stored.header.base_offset);
+                let at = stored.header.base_offset;
                 let record = records::decode(stored)?;
-                if let Some(record) =
-                    record.and_then(|record| restored::adapt(&metadata, place, record, now))
+                if let Some(record) = record
+                    .and_then(|record| restored::adapt(&metadata, partition.id(), at, record, now))
                 {
                     loader.replay(record);
                 }

@@ -29,10 +29,10 @@ impl<'a> Replayed<'a> {
     /// A batch is damaged.
     pub fn add(&mut self, batches: &[u8]) -> Result<(), RecordsError> {
         log::each_record(batches, |stored| {
-            let place = (self.id, stored.header.base_offset);
+            let at = stored.header.base_offset;
             if let Ok(Some(record)) = records::decode(stored)
                 && let Some(record) =
-                    restored::adapt(self.metadata, place, record, TimestampMs::NONE)
+                    restored::adapt(self.metadata, self.id, at, record, TimestampMs::NONE)
             {
                 self.loader.replay(record);
             }

@@ -9,19 +9,20 @@ use walrus_metadata::Metadata;
 use walrus_queues::Stored;
 use walrus_types::{Offset, PartitionIndex, TimestampMs, TopicPartition, planted};
 
-/// The record at `place` as the coordinator loads it; `None` if it does not count.
+/// The record at offset `at` of `log` as the coordinator loads it; `None` if it does not count.
 pub(super) fn adapt(
     metadata: &Metadata,
-    place: (TopicPartition, Offset),
+    log: TopicPartition,
+    at: Offset,
     mut record: Record,
     now: TimestampMs,
 ) -> Option<Record> {
-    if !metadata.is_before_restore(place) {
+    if !metadata.is_before_restore(log, at) {
         return Some(record);
     }
     match &mut record {
         Record::Offset { key, value: Some(value) } | Record::PendingOffset { key, value, .. } => {
-            let end = metadata.commit_max(place, &key.topic, PartitionIndex(key.partition));
+            let end = metadata.commit_max(log, at, &key.topic, PartitionIndex(key.partition));
             if let Some(end) = end
                 && !planted::is("commit-not-lowered")
             {
@@ -36,7 +37,9 @@ pub(super) fn adapt(
         Record::Typed { record: TypedRecord::Queue(id, Some(queue)), .. } => {
             let mut saved = queue.stored.saved.clone();
             saved.cut(
-                metadata.commit_max(place, &queue.topic, id.partition).unwrap_or(Offset(i64::MAX)),
+                metadata
+                    .commit_max(log, at, &queue.topic, id.partition)
+                    .unwrap_or(Offset(i64::MAX)),
             );
             queue.stored = Stored::unclaimed(saved);
         }

@@ -64,7 +64,8 @@ impl MarkerFailure {
 /// Sends markers until every partition has one or is deleted, and returns where they are. `None` if
 /// `may_send` ends it: the next coordinator must be the only sender.
 pub(super) async fn write_all(
-    (broker, groups): (&Arc<Broker>, &Groups),
+    broker: &Arc<Broker>,
+    groups: &Groups,
     markers: &Markers,
     coordinator_epoch: i32,
     may_send: impl Fn() -> bool,
@@ -180,7 +181,7 @@ pub async fn write_here(
     let partition = broker.partition(&topic, id.partition.0).await?;
     let deadline = Instant::now() + COMMIT_MAX;
     let is_written = if *topic.topic.name == *groups::TOPIC {
-        write_for_groups(groups, &partition, (producer, marker), sender, deadline).await?
+        write_for_groups(groups, &partition, producer, marker, sender, deadline).await?
     } else if let Some(receipt) = partition.append_marker(producer, marker, sender)? {
         receipt.wait(deadline).await?;
         true
@@ -201,7 +202,8 @@ pub async fn write_here(
 async fn write_for_groups(
     groups: &Groups,
     partition: &Arc<Partition>,
-    (producer, marker): (Producer, Marker),
+    producer: Producer,
+    marker: Marker,
     sender: MarkerSender,
     deadline: Instant,
 ) -> Result<bool, MarkerFailure> {

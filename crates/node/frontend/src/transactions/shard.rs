@@ -329,7 +329,7 @@ impl Shard {
                     jobs.extend(
                         core.markers
                             .drain(..)
-                            .map(|markers| self.complete((broker, groups), markers).boxed()),
+                            .map(|markers| self.complete(broker, groups, markers).boxed()),
                     );
                     Instant::now() + left_ms.map_or(SLEEP_MAX, Duration::from_millis)
                 };
@@ -376,8 +376,9 @@ impl Shard {
         }
     }
 
-    async fn complete(&self, with: (&Arc<Broker>, &Groups), markers: Markers) {
-        let written = markers::write_all(with, &markers, self.epoch, || !self.has_resigned());
+    async fn complete(&self, broker: &Arc<Broker>, groups: &Groups, markers: Markers) {
+        let written =
+            markers::write_all(broker, groups, &markers, self.epoch, || !self.has_resigned());
         if let Some(ends) = written.await {
             self.now(|coordinator, at, out| {
                 coordinator.markers_written(&markers.transactional_id, &ends, at, out);

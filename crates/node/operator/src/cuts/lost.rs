@@ -83,8 +83,8 @@ pub(crate) async fn find(
         let Gap { from, to, .. } = segment.gap;
         let follows_gap =
             lost.give_up.segments.last().is_some_and(|before| before.gap.to == key.base);
-        let place = (key.of(id), from);
-        let open = open_at(operator, segment.keeper.node, place, follows_gap, patience).await;
+        let open =
+            open_at(operator, segment.keeper.node, key.of(id), from, follows_gap, patience).await;
         let open = open.map_err(undecided)?;
         segment.gap.markers = markers(operator, id, &open, to.since(from)).await?;
         let topic = topic.name.to_string();

@@ -265,7 +265,8 @@ fn unlisted(metadata: &Metadata, topic: &str) -> Option<&'static str> {
 async fn open_at(
     operator: &Arc<Operator>,
     node: NodeId,
-    (segment, offset): (SegmentId, Offset),
+    segment: SegmentId,
+    offset: Offset,
     follows_gap: bool,
     patience: Duration,
 ) -> Result<Vec<DividedTransaction>, String> {

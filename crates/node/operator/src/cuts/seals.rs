@@ -55,7 +55,7 @@ async fn sketch(
     for node in nodes {
         let asked = timeout_at(
             deadline,
-            open_at(operator, node, (segment.key.of(id), end), false, ANSWER_MAX),
+            open_at(operator, node, segment.key.of(id), end, false, ANSWER_MAX),
         );
         open = asked.await.unwrap_or_else(|_elapsed| Err("that takes too long".to_owned()));
         if open.is_ok() {

@@ -159,7 +159,7 @@ fn denials(
         let who = Requester { principal, user_groups, host };
         for (operation, resource, name) in used {
             let [was_allowed, is_allowed] = [&old_rights, &new_rights]
-                .map(|rights| rights.decide(who, *operation, (*resource, name)).allowed);
+                .map(|rights| rights.decide(who, *operation, *resource, name).allowed);
             if was_allowed && !is_allowed {
                 let user = with_readable_name(principal, readable_name);
                 denied.push(format!(

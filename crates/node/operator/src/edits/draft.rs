@@ -282,7 +282,7 @@ impl Draft {
     fn configs(&mut self, operator: &Operator, resource: &Resource<'_>, values: &Values) -> Lines {
         let command = operator
             .frontend
-            .configs_command((&self.after, &self.settings), resource, values)
+            .configs_command(&self.after, &self.settings, resource, values)
             .map_err(refused)?;
         match *resource {
             Resource::Topic(name) => {

@@ -51,7 +51,7 @@ pub(crate) async fn begin(
         let key = (asked.resource_type, &asked.resource_name);
         let given = asked.configs.iter().map(|config| (&*config.name, config.value.as_deref()));
         let outcome = target(&head.access, key, &twice).and_then(|resource| {
-            command(frontend, (&metadata, &settings), &resource, |set, rules| {
+            command(frontend, &metadata, &settings, &resource, |set, rules| {
                 change::replace(set, rules, given)
             })
         });
@@ -85,7 +85,7 @@ pub(crate) async fn begin_incrementally(
         });
         let outcome = target(&head.access, key, &twice).and_then(|resource| {
             let Resource::Loggers(id) = resource else {
-                return command(frontend, (&metadata, &settings), &resource, |set, rules| {
+                return command(frontend, &metadata, &settings, &resource, |set, rules| {
                     change::alter(set, rules, given)
                 });
             };
@@ -93,7 +93,7 @@ pub(crate) async fn begin_incrementally(
             let filter = frontend.broker.settings.under(&metadata).config.log.filter;
             let filter = given.into_iter().try_fold(filter, loggers::alter)?.to_string();
             let given = [("log.filter", Operation::Set, Some(filter.as_str()))].into_iter();
-            command(frontend, (&metadata, &settings), &Resource::Node(Some(id)), |set, rules| {
+            command(frontend, &metadata, &settings, &Resource::Node(Some(id)), |set, rules| {
                 change::alter(set, rules, given)
             })
         });
@@ -138,7 +138,8 @@ fn target<'r>(
 /// The command for the changes that `plan` derives from the configs that are set now.
 pub(crate) fn command(
     frontend: &Frontend,
-    (metadata, settings): (&Metadata, &Settings),
+    metadata: &Metadata,
+    settings: &Settings,
     resource: &Resource<'_>,
     plan: impl FnOnce(&change::Set, change::Rules<'_>) -> Result<change::Changes, Refusal>,
 ) -> Result<Command, Refusal> {

@@ -230,7 +230,7 @@ pub(super) fn of_node(
     let mut shown: Vec<ConfigView> =
         config.kafka_entries().into_iter().map(|entry| of_process(entry, own, cluster)).collect();
     for setting in node_configs::all(&TopicConfig::defaults(config)) {
-        let mut synonyms = dynamic((setting.name, setting.name), own, cluster);
+        let mut synonyms = dynamic(setting.name, setting.name, own, cluster);
         let value = setting.default.clone();
         if value.is_some() || synonyms.is_empty() {
             synonyms.push(Synonym { name: setting.name, value, source: Source::Default });
@@ -258,7 +258,7 @@ fn of_process(
     let is_set = entry.source != ConfigSource::Default;
     let synonym =
         |value: &Option<String>, source| Synonym { name: entry.name, value: value.clone(), source };
-    let mut synonyms = dynamic((entry.name, entry.key), own, cluster);
+    let mut synonyms = dynamic(entry.name, entry.key, own, cluster);
     if is_set {
         synonyms.push(synonym(&entry.value, Source::Node));
     }
@@ -280,7 +280,8 @@ fn of_process(
 
 /// The dynamic values of a config; that of this broker has precedence.
 fn dynamic(
-    (name, key): (&'static str, &str),
+    name: &'static str,
+    key: &str,
     own: &BTreeMap<String, String>,
     cluster: &BTreeMap<String, String>,
 ) -> Vec<Synonym> {

@@ -141,7 +141,8 @@ fn observe(
 /// The offset that a timestamp of this request means in a partition that this node leads.
 pub(crate) async fn offset_of(
     frontend: &Arc<Frontend>,
-    (topic, index): (&TopicView, i32),
+    topic: &TopicView,
+    index: i32,
     timestamp: i64,
     isolation: i8,
 ) -> Result<Option<Offset>, Refusal> {

@@ -186,7 +186,7 @@ async fn initial_state(frontend: &Arc<Frontend>, live: &LiveQueue) -> Result<Sav
     };
     let reads_committed = rules.isolation == Isolation::Committed;
     let isolation_level = i8::from(reads_committed);
-    let found = offset_of(frontend, (&topic, id.partition.0), timestamp, isolation_level).await?;
+    let found = offset_of(frontend, &topic, id.partition.0, timestamp, isolation_level).await?;
     // If all records are older than the timestamp, the queue starts at the end of the log.
     let visible = if reads_committed { marks.stable_only() } else { marks };
     let start = found.unwrap_or(visible.high_watermark);
