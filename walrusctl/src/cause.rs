@@ -7,7 +7,7 @@ use walrus_admin_api::{Endpoint, finding::FindingCode, health::ClusterHealth};
 use walrus_admin_client::{Client, ClientError};
 use walrus_kafka_client::Limits;
 
-use crate::failure::{CHECK_AND_RETRY, Exit, Failure};
+use crate::failure::{Exit, Failure, NextStep};
 
 const HEALTH_WAIT_MAX: Duration = Duration::from_secs(3);
 const BROKER_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ pub(crate) async fn added(mut failure: Failure, client: &Client) -> Failure {
         }
         // A cause with a remedy of its own, such as a revoked certificate, needs no further guess.
         Ok(Err(ClientError::NoAnswer { endpoint, .. }))
-            if failure.next.as_deref() == Some(CHECK_AND_RETRY) =>
+            if failure.next == Some(NextStep::CheckAndRetry) =>
         {
             with_advice_on_brokers(failure, &endpoint).await
         }
@@ -47,7 +47,7 @@ async fn with_advice_on_brokers(mut failure: Failure, at: &Endpoint) -> Failure 
         return failure.next(format!("use --bootstrap {at} instead of --endpoint"));
     }
     // A broker with TLS or a login does not respond to that request either.
-    let usual = failure.next.take().map(|next| next + "; ").unwrap_or_default();
+    let usual = failure.next_text().map(|next| format!("{next}; ")).unwrap_or_default();
     failure.next(format!(
         "{usual}if {at} is a Kafka broker, use --bootstrap {at} --client-config FILE instead of \
          --endpoint"

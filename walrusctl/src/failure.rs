@@ -7,13 +7,55 @@ use walrus_admin_api::{API_VERSION, ApiError, Code, LastResort, advice_lines, pr
 use walrus_admin_client::{ClientError, CredentialsError};
 use walrus_sso::SsoError;
 
-/// The next step if no admin port accepts a connection.
-pub(crate) const CHECK_ENDPOINT: &str =
-    "check that walrusd runs there, or use another node: --endpoint HOST:ADMINPORT";
+/// What to do after a failure. A caller that knows more about the cluster recognises the named
+/// steps, and replaces them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum NextStep {
+    /// No admin port accepts a connection.
+    CheckEndpoint,
+    /// A node has taken a request, and has not responded.
+    CheckAndRetry,
+    /// No client port accepts a connection.
+    CheckAddress,
+    /// The client port has rejected the login.
+    CheckLogin,
+    /// No ACL allows the request.
+    AddAcl,
+    /// A step that is only shown.
+    Other(String),
+}
 
-/// The next step if a node has taken a request, and has not responded.
-pub(crate) const CHECK_AND_RETRY: &str =
-    "check the cluster (walrusctl cluster health), then try again";
+impl NextStep {
+    /// The step as it is shown.
+    pub fn text(&self) -> &str {
+        match self {
+            Self::CheckEndpoint => {
+                "check that walrusd runs there, or use another node: --endpoint HOST:ADMINPORT"
+            }
+            Self::CheckAndRetry => "check the cluster (walrusctl cluster health), then try again",
+            Self::CheckAddress => {
+                "check that walrusd runs there and advertises an address that can be reached from \
+                 here, or use another address: --bootstrap HOST:PORT; a cluster with logins does \
+                 not accept a token of the admin API here"
+            }
+            Self::CheckLogin => {
+                "check user and password-file of the context; with single sign-on, run walrusctl \
+                 login"
+            }
+            Self::AddAcl => {
+                "walrusctl whoami shows your ACLs; an administrator can add one: \
+                 walrusctl acl allow USER read,write topic:NAME"
+            }
+            Self::Other(text) => text,
+        }
+    }
+}
+
+impl<Text: Into<String>> From<Text> for NextStep {
+    fn from(text: Text) -> Self {
+        Self::Other(text.into())
+    }
+}
 
 /// The exit statuses; `walrusctl help exit-statuses` explains them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,7 +103,7 @@ pub struct Failure {
     /// What and why, in a sentence.
     pub message: String,
     /// What to do next. It never loses data.
-    pub next: Option<String>,
+    pub next: Option<NextStep>,
     pub last_resorts: Vec<LastResort>,
 }
 
@@ -97,15 +139,20 @@ impl Failure {
 
     /// With a next step.
     #[must_use]
-    pub fn next(mut self, next: impl Into<String>) -> Self {
+    pub fn next(mut self, next: impl Into<NextStep>) -> Self {
         // A cause that knows its remedy, as those of TLS do, knows it better than the caller.
         if let Some((cause, remedy)) = self.message.split_once("; next: ") {
-            self.next = Some(remedy.to_owned());
+            self.next = Some(remedy.into());
             self.message = cause.to_owned();
         } else {
             self.next = Some(next.into());
         }
         self
+    }
+
+    /// The next step as it is shown.
+    pub fn next_text(&self) -> Option<&str> {
+        self.next.as_ref().map(NextStep::text)
     }
 
     /// With a step that can lose data, and what it loses.
@@ -132,7 +179,7 @@ impl Failure {
         let Self { exit, code, message, next, last_resorts } = self;
         let mut error = json!({ "code": code, "message": message, "exit_status": *exit as u8 });
         if let Some(next) = next {
-            error["hint"] = json!(next);
+            error["hint"] = json!(next.text());
         }
         if !last_resorts.is_empty() {
             error["last_resorts"] = json!(last_resorts);
@@ -144,7 +191,7 @@ impl Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&printable(&self.message))?;
-        for line in advice_lines(self.next.as_deref(), &self.last_resorts) {
+        for line in advice_lines(self.next_text(), &self.last_resorts) {
             write!(f, "\n  {line}")?;
         }
         Ok(())
@@ -187,7 +234,7 @@ impl From<ApiError> for Failure {
             | Code::Other => Exit::Failed,
         };
         let ApiError { code, message, hint, last_resorts } = error;
-        Self { exit, code: code.name(), message, next: hint, last_resorts }
+        Self { exit, code: code.name(), message, next: hint.map(NextStep::Other), last_resorts }
     }
 }
 
@@ -223,13 +270,14 @@ impl From<ClientError> for Failure {
         match error {
             ClientError::Refused { error, .. } => error.into(),
             ClientError::Unreachable { .. } => {
-                Self::new(Exit::Unreachable, "no node responds", error).next(CHECK_ENDPOINT)
+                Self::new(Exit::Unreachable, "no node responds", error)
+                    .next(NextStep::CheckEndpoint)
             }
             ClientError::NoAnswer { .. } => Self {
                 code: "no_answer".into(),
                 ..Self::new(Exit::Unreachable, "no node responds", error)
             }
-            .next(CHECK_AND_RETRY),
+            .next(NextStep::CheckAndRetry),
             ClientError::NotUnderstood { .. } => Self {
                 code: "not_understood".into(),
                 ..Self::new(Exit::Failed, "cannot read the response", error)

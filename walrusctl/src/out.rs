@@ -176,7 +176,8 @@ impl Console {
 
     /// Writes the error of a command.
     pub fn failed(&self, failure: &Failure) {
-        let next = failure.next.clone().map(|next| self.observing.with_flags(next));
+        let next =
+            failure.next_text().map(|next| self.observing.with_flags(next.to_owned()).into());
         let failure = Failure { next, ..failure.clone() };
         match (failure.exit, self.output) {
             // A closed pipe is no error to report, and the health check has shown its findings

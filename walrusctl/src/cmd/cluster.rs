@@ -394,7 +394,7 @@ mod tests {
             let failure = not_formed(reason);
             assert_eq!(failure.exit, Exit::Refused);
             assert!(failure.message.ends_with(&format!(": {why}")), "{failure}");
-            assert_eq!(failure.next.as_deref(), next);
+            assert_eq!(failure.next_text(), next);
         }
     }
 }

@@ -8,16 +8,8 @@ use walrus_kafka_client::{Error, Limits, ResponseError, Security};
 
 use crate::{
     cli::Bootstrap,
-    failure::{Exit, Failure},
+    failure::{Exit, Failure, NextStep},
 };
-
-/// The next steps after errors of a Walrus cluster. `observed.rs` has others for Kafka.
-pub(super) const ALLOW: &str = "walrusctl whoami shows your ACLs; an administrator can add one: walrusctl acl allow USER read,write topic:NAME";
-pub(super) const CHECK_LOGIN: &str =
-    "check user and password-file of the context; with single sign-on, run walrusctl login";
-pub(super) const CHECK_ADDRESS: &str = "check that walrusd runs there and advertises an address \
-    that can be reached from here, or use another address: --bootstrap HOST:PORT; a cluster with \
-    logins does not accept a token of the admin API here";
 
 /// Returns a Kafka client for the given addresses, or for those that the admin API names.
 ///
@@ -94,18 +86,18 @@ impl From<Error> for Failure {
         use ResponseError as E;
         let (exit, next) = match error.code() {
             Some(E::UnknownTopicOrPartition) => {
-                (Exit::NotFound, Some("list the topics: walrusctl topic list"))
+                (Exit::NotFound, Some("list the topics: walrusctl topic list".into()))
             }
             Some(E::GroupIdNotFound) => {
-                (Exit::NotFound, Some("list the groups: walrusctl group list"))
+                (Exit::NotFound, Some("list the groups: walrusctl group list".into()))
             }
             Some(
                 E::TopicAuthorizationFailed
                 | E::GroupAuthorizationFailed
                 | E::ClusterAuthorizationFailed,
-            ) => (Exit::Forbidden, Some(ALLOW)),
+            ) => (Exit::Forbidden, Some(NextStep::AddAcl)),
             Some(E::SaslAuthenticationFailed | E::IllegalSaslState) => {
-                (Exit::Forbidden, Some(CHECK_LOGIN))
+                (Exit::Forbidden, Some(NextStep::CheckLogin))
             }
             Some(
                 E::TopicAlreadyExists
@@ -116,10 +108,10 @@ impl From<Error> for Failure {
                 | E::PolicyViolation,
             ) => (Exit::Refused, None),
             Some(E::NotEnoughReplicas | E::LeaderNotAvailable | E::NotLeaderOrFollower) => {
-                (Exit::Failed, Some("check the cluster: walrusctl cluster health"))
+                (Exit::Failed, Some("check the cluster: walrusctl cluster health".into()))
             }
             Some(_) => (Exit::Failed, None),
-            None if error.is_unreachable() => (Exit::Unreachable, Some(CHECK_ADDRESS)),
+            None if error.is_unreachable() => (Exit::Unreachable, Some(NextStep::CheckAddress)),
             None => (Exit::Failed, None),
         };
         let code = error.name().map(|name| name.to_lowercase());
@@ -128,6 +120,6 @@ impl From<Error> for Failure {
             Exit::Unreachable => "unreachable".to_owned(),
             _ => "failed".to_owned(),
         });
-        Self { exit, code, message, next: next.map(str::to_owned), last_resorts: Vec::new() }
+        Self { exit, code, message, next, last_resorts: Vec::new() }
     }
 }

@@ -8,9 +8,8 @@ use walrus_admin_api::{observed::Fact, printable, snapshot::Snapshot};
 use walrus_admin_client::Client;
 use walrus_kafka_client::{Client as Kafka, Error, ResponseError, Topic};
 
-use super::kafka::{ALLOW, CHECK_ADDRESS, CHECK_LOGIN};
 use crate::{
-    failure::{CHECK_ENDPOINT, Exit, Failure},
+    failure::{Exit, Failure, NextStep},
     out::Console,
     progress::Countdown,
 };
@@ -46,10 +45,10 @@ pub(super) fn fitted(mut failure: Failure) -> Failure {
     if let Some(rest) = failure.message.strip_prefix("no node responds") {
         failure.message = format!("no broker responds{rest}");
     }
-    match failure.next.as_deref() {
-        Some(CHECK_ENDPOINT | CHECK_ADDRESS) => failure.next(CHECK_BROKERS),
-        Some(CHECK_LOGIN) => failure.next(CHECK_PROPERTIES),
-        Some(ALLOW) => failure.next(ASK_FOR_ACL),
+    match failure.next {
+        Some(NextStep::CheckEndpoint | NextStep::CheckAddress) => failure.next(CHECK_BROKERS),
+        Some(NextStep::CheckLogin) => failure.next(CHECK_PROPERTIES),
+        Some(NextStep::AddAcl) => failure.next(ASK_FOR_ACL),
         _ => failure,
     }
 }

@@ -53,7 +53,7 @@ impl From<walrus_runner::Error> for Failure {
             walrus_runner::Kind::Failed => Exit::Failed,
         };
         let failure = Self::new(exit, error.what, error.why);
-        Self { next: error.next, ..failure }
+        Self { next: error.next.map(Into::into), ..failure }
     }
 }
 

@@ -100,7 +100,7 @@ fn as_error(failure: Failure, otherwise: Code) -> ApiError {
     ApiError {
         code,
         message: failure.message,
-        hint: failure.next,
+        hint: failure.next.map(|next| next.text().to_owned()),
         last_resorts: failure.last_resorts,
     }
 }

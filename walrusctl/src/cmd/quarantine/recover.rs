@@ -324,7 +324,7 @@ impl Writer<'_> {
             written += producer.written().values().map(|written| written.records).sum::<u64>();
             if let Err(mut failure) = sent.and(flushed) {
                 failure.message += &format!("; written before that: {}", count(written, "record"));
-                failure.next.get_or_insert_with(|| REPEAT.to_owned());
+                failure.next.get_or_insert_with(|| REPEAT.into());
                 return Err(failure);
             }
         }

@@ -17,7 +17,7 @@ use walrus_schema_client::{Error, Registry};
 use self::{delete::Deletion, register::IfKnown};
 use crate::{
     cli::{Bootstrap, Schema},
-    failure::{CHECK_ENDPOINT, Exit, Failure},
+    failure::{Exit, Failure, NextStep},
     journal::Journal,
     out::Console,
 };
@@ -63,8 +63,10 @@ pub(super) async fn run_on_kafka(
              registry = \"URL\" to the context",
         ));
     }
-    run(verb, client, console).await.map_err(|failure| match failure.next.as_deref() {
-        Some(CHECK_ENDPOINT) => failure.next("check the URL of the registry in the context"),
+    run(verb, client, console).await.map_err(|failure| match failure.next {
+        Some(NextStep::CheckEndpoint) => {
+            failure.next("check the URL of the registry in the context")
+        }
         _ => failure,
     })
 }
