@@ -128,7 +128,8 @@ def variables_override_mounted_properties(engine: Engine) -> None:
 
 
 def mounted_properties_are_never_ignored(engine: Engine) -> None:
-    for directory in "/bitnami/kafka/config", "/opt/bitnami/kafka/config", "/opt/kafka/config", "/kafka/config":
+    for directory in ("/bitnami/kafka/config", "/opt/bitnami/kafka/config", "/opt/kafka/config", "/kafka/config",
+                      "/etc/kafka/docker"):
         broker = start(engine, mount_properties(engine, "node.id=4\n", directory))
         assert "[KafkaServer id=4] started" in engine.logs(broker), directory
     other = engine.scratch / "other.properties"
