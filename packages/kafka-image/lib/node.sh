@@ -20,12 +20,17 @@ check_owner() {
     while [ ! -e "$directory" ]; do
         directory=$(dirname "$directory")
     done
-    if [ ! -w "$directory" ] || [ ! -x "$directory" ]; then
-        user=$(id -u)
-        owner=$(stat -c %u "$directory")
-        fail "user $user cannot write to $directory, which belongs to user $owner" \
-            "run chown -R $user on the mounted directory of the host, or give the service user: \"$owner\""
+    if [ -w "$directory" ] && [ -x "$directory" ]; then
+        return
     fi
+    user=$(id -u)
+    owner=$(stat -c %u "$directory")
+    if [ "$(stat -c %m "$directory")" = / ]; then
+        fail "user $user cannot write to the data directory $1, because $directory belongs to user $owner" \
+            "give the service user: \"$owner\", or leave out the setting that names this directory"
+    fi
+    fail "user $user cannot write to $directory, which belongs to user $owner" \
+        "give the service user: \"$owner\", or run chown -R $user on the mounted directory or volume"
 }
 
 # Prints their names. Some, like KAFKA_..._SCRAM-SHA-512_..., are not variables of the shell.

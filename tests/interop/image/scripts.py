@@ -140,6 +140,12 @@ def mounted_properties_are_never_ignored(engine: Engine) -> None:
     assert done.returncode == 1 and "they differ" in done.stderr, done
 
 
+def a_data_directory_outside_all_volumes_is_named(engine: Engine) -> None:
+    done = engine.run(["docker", "run", "--rm", "--env=KAFKA_LOG_DIRS=/data/logs", IMAGE], check=False, seconds=60)
+    assert done.returncode == 1 and "cannot write to the data directory /data/logs" in done.stderr, done
+    assert "chown" not in done.stderr, done
+
+
 def tools_log_in_and_manage_access(engine: Engine) -> None:
     # Bitnami's image ignores this variable beside a mounted file, so it must not open the listener.
     arguments = ["--env=KAFKA_CFG_LISTENERS=PLAINTEXT://:9092", "--env=KAFKA_CREATE_TOPICS=orders:1:1"]
