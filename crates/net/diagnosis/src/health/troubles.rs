@@ -58,7 +58,10 @@ pub fn explanation<'a>(effect: &Finding, causes: &'a [Finding]) -> Option<&'a Fi
                 let is_at_leader = effect
                     .objects()
                     .any(|own| own.kind == ObjectKind::Node && own.name == cause.subject);
-                (effect.code == GroupStuck || effect.code == GroupSlow) && is_at_leader
+                // A note reports only a delay. That can slow a group down, but cannot stop it.
+                let can_stop = cause.severity > Severity::Note;
+                let explains = effect.code == GroupSlow || (effect.code == GroupStuck && can_stop);
+                explains && is_at_leader
             }
             _ => false,
         }
@@ -205,5 +208,27 @@ pub(crate) fn ending(hold: &Hold) -> String {
             format!("let its producer end it; to see it: walrusctl txn describe {}", in_shell(id))
         }
         None => "walrusctl txn list".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_delay_of_the_leader_explains_a_slow_group_but_not_a_stuck_one() {
+        let leader = NodeId(2);
+        let delay = note(FindingCode::Overloaded, leader, "a round trip takes 239 ms");
+        let shortage = warning(FindingCode::Overloaded, leader, "its CPU quota is used up");
+        for (code, cause, is_explained) in [
+            (FindingCode::GroupSlow, &delay, true),
+            (FindingCode::GroupStuck, &delay, false),
+            (FindingCode::GroupStuck, &shortage, true),
+        ] {
+            let mut effect = warning(code, "billing", "lags");
+            effect.concerns = vec![Object::node(leader)];
+            let found = explanation(&effect, std::slice::from_ref(cause));
+            assert_eq!(found.is_some(), is_explained, "{}: {}", effect.code, cause.message);
+        }
     }
 }
