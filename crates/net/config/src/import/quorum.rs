@@ -1,6 +1,9 @@
 //! How the nodes find each other. Kafka's voters become `cluster.peers`, and its controller
 //! listener becomes the port for other nodes.
 
+use std::net::IpAddr;
+
+use walrus_host::net::lookup_host_blocking;
 use walrus_types::{ClusterId, NodeId};
 
 use super::{
@@ -176,11 +179,33 @@ pub(super) fn host_for_containers(
     translation: &Translation,
     listeners: &Listeners,
 ) -> Option<String> {
-    let is_of_container = |host: &&Host| {
-        !host.is_loopback() && !MACHINE_SUFFIXES.iter().any(|end| host.as_str().ends_with(end))
-    };
-    let advertised = listeners.inter_broker().and_then(Listener::host).filter(is_of_container);
-    advertised.map(Host::to_string).or_else(|| translation.given.host_name.clone())
+    let host_name = translation.given.host_name.as_deref();
+    if let Some(advertised) = listeners.inter_broker().and_then(Listener::host)
+        && suits_peers(advertised, host_name)
+    {
+        return Some(advertised.to_string());
+    }
+    host_name.map(str::to_owned)
+}
+
+/// Whether other nodes should use an advertised host, rather than the name of the container.
+fn suits_peers(advertised: &Host, host_name: Option<&str>) -> bool {
+    let has_suffix = MACHINE_SUFFIXES.iter().any(|suffix| advertised.as_str().ends_with(suffix));
+    if advertised.is_loopback() || has_suffix {
+        return false;
+    }
+    if advertised.as_str().parse::<IpAddr>().is_err() {
+        return true;
+    }
+    // An address is that of the machine, which does not forward the peer port, or that of the
+    // container, which changes when it is created again. Nodes follow only a name that has moved.
+    !host_name.is_some_and(has_outside_address)
+}
+
+/// The name of a container in the network of its machine may have only a loopback address.
+fn has_outside_address(host_name: &str) -> bool {
+    let Ok(mut addresses) = lookup_host_blocking(host_name, 0) else { return false };
+    addresses.any(|address| !address.ip().is_loopback())
 }
 
 /// Parses `ID@HOST:PORT` or `HOST:PORT`. The latter may begin with the name of a listener.

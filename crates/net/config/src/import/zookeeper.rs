@@ -43,6 +43,11 @@ pub(super) fn translate(translation: &mut Translation, listeners: &Listeners, co
         if let Some(evidence) = evidence {
             translation.set("cluster.zookeeper-required", "true", &evidence);
         }
+        if translation.origin("node.id").is_none() {
+            let remark = "it is not set, so the id is 1; Walrus generates no ids, so set it on \
+                          each broker if there are several";
+            translation.remark(&translation.label("broker.id"), remark);
+        }
         if !is_protected(translation)
             && let Some(host) = quorum::host_for_containers(translation, listeners)
         {

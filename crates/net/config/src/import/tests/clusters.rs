@@ -53,6 +53,30 @@ fn brokers_meet_at_their_zookeeper_and_need_it_if_there_are_several() {
 }
 
 #[test]
+fn peers_get_the_name_of_the_container_rather_than_an_advertised_address() {
+    // An address stands for the container's name here, because it resolves without a name server.
+    for (host_name, advertised, for_peers) in [
+        ("192.0.2.7", "192.0.2.1", "192.0.2.7"),
+        ("192.0.2.7", "kafka", "kafka"),
+        ("127.0.1.1", "192.0.2.1", "192.0.2.1"),
+    ] {
+        let words = format!(
+            "KAFKA_ZOOKEEPER_CONNECT=z:2181 HOSTNAME={host_name} \
+             KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://{advertised}:9092"
+        );
+        check(&of_variables(&words).unwrap(), &format!("raft.advertise-host={for_peers}"));
+    }
+}
+
+#[test]
+fn a_broker_with_zookeeper_and_without_an_id_says_that_none_is_generated() {
+    let common = "KAFKA_ZOOKEEPER_CONNECT=z:2181 KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://k:9092";
+    check_note(&of_variables(common).unwrap(), "KAFKA_BROKER_ID: it is not set");
+    let with_id = of_variables(&format!("{common} KAFKA_BROKER_ID=1")).unwrap();
+    assert!(!with_id.notes.concat().contains("KAFKA_BROKER_ID"), "{:#?}", with_id.notes);
+}
+
+#[test]
 fn without_a_zookeeper_to_ask_one_of_several_brokers_creates_no_cluster() {
     let local = "KAFKA_ZOOKEEPER_CONNECT=localhost:2181";
     check(&of_variables(local).unwrap(), "cluster.zookeeper=");
