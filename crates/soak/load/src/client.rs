@@ -3,7 +3,7 @@
 //! This file translates settings such as acks, linger and batch size to librdkafka's properties.
 //! `-X key=value` is applied last, so it can override any property.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::SocketAddr};
 
 use anyhow::{Result, bail};
 use rdkafka::ClientConfig;
@@ -84,6 +84,14 @@ impl Cluster {
         Self { bootstrap: self.bootstrap.clone(), properties }
     }
 
+    /// `localhost` resolves to ::1 first, but brokers under test listen on IPv4, so names are
+    /// resolved as IPv4. An address needs no such restriction, and would suffer from it: glibc then
+    /// rejects even 127.0.0.1 on a machine that has no network.
+    fn address_family(&self) -> &'static str {
+        let is_address = |server: &str| server.trim().parse::<SocketAddr>().is_ok();
+        if self.bootstrap.split(',').all(is_address) { "any" } else { "v4" }
+    }
+
     fn base(&self) -> ClientConfig {
         let mut config = ClientConfig::new();
         config
@@ -91,8 +99,7 @@ impl Cluster {
             .set("client.id", "walrus-load")
             // Nagle's algorithm would add latency that is not the broker's.
             .set("socket.nagle.disable", "true")
-            // Loopback names resolve to ::1 first; brokers under test listen on IPv4.
-            .set("broker.address.family", "v4")
+            .set("broker.address.family", self.address_family())
             .set("reconnect.backoff.ms", "20")
             .set("reconnect.backoff.max.ms", "500")
             .set("log_level", "3");
@@ -244,5 +251,17 @@ mod tests {
         assert_eq!(config.get("linger.ms"), Some("77"));
         cluster.properties.push("no-equals-sign".to_owned());
         assert!(cluster.producer(&Producing::default()).is_err());
+    }
+
+    #[test]
+    fn only_names_are_restricted_to_ipv4() {
+        for (bootstrap, family) in [
+            ("127.0.0.1:9091, 127.0.0.1:9092", "any"),
+            ("[::1]:9091", "any"),
+            ("127.0.0.1:9091,localhost:9092", "v4"),
+        ] {
+            let config = Cluster::at(bootstrap).admin().unwrap();
+            assert_eq!(config.get("broker.address.family"), Some(family), "{bootstrap}");
+        }
     }
 }
