@@ -244,7 +244,11 @@ fn proof(
         };
         if idle {
             let what = format!("workload {} did nothing", workload.name);
-            findings.push(not_proven("idle", what, "see the errors of its clients in the history"));
+            findings.push(not_proven(
+                "idle",
+                what,
+                "read the logs of its clients, in the directory clients of the report",
+            ));
         }
     }
     for invariant in invariants.iter().filter(|found| found.outcome == Outcome::NotProven) {
