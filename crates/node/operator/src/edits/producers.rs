@@ -7,7 +7,9 @@ use walrus_admin_api::{
 use walrus_config::topic::TopicConfig;
 
 pub(super) fn is_stricter(old: &TopicConfig, new: &TopicConfig) -> bool {
-    new.batch_bytes_max < old.batch_bytes_max || validates_more(old, new)
+    new.batch_bytes_max < old.batch_bytes_max
+        || new.decompressed_bytes_max < old.decompressed_bytes_max
+        || validates_more(old, new)
 }
 
 fn validates_more(old: &TopicConfig, new: &TopicConfig) -> bool {
@@ -23,6 +25,14 @@ pub(super) fn rejected(old: &TopicConfig, new: &TopicConfig, status: &TopicStatu
         let over = status.largest_batches.iter().filter(|(_, bytes)| **bytes > limit);
         let each = over.map(|(client, bytes)| format!("{client} (batches of up to {bytes} bytes)"));
         effects.push(sentence("max.message.bytes", each.collect()));
+    }
+    if new.decompressed_bytes_max < old.decompressed_bytes_max {
+        // Leaders do not open compressed batches without a limit, so they cannot name the producers.
+        effects.push(format!(
+            "max.decompressed.message.bytes rejects compressed batches with a record of more than \
+             {} bytes; it is not known whether a producer sends such records",
+            new.decompressed_bytes_max
+        ));
     }
     if validates_more(old, new) {
         let has_schema = |writer: &String| status.schemas.values().any(|all| all.contains(writer));
@@ -45,4 +55,24 @@ fn sentence(rule: &str, producers: Vec<String>) -> String {
     }
     let number = count(producers.len(), "producer");
     format!("{rule} would reject {number}: {}", listed(producers.into_iter(), ""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_lower_limit_for_decompressed_records_warns_of_rejections() {
+        let unlimited = TopicConfig::defaults(&walrus_config::Config::default());
+        let limited = TopicConfig { decompressed_bytes_max: 1024, ..unlimited.clone() };
+        let status = TopicStatus::default();
+
+        assert!(is_stricter(&unlimited, &limited));
+        let effects = rejected(&unlimited, &limited, &status);
+        assert_eq!(effects.len(), 1);
+        assert!(effects[0].contains("a record of more than 1024 bytes"), "{effects:?}");
+
+        assert!(!is_stricter(&limited, &unlimited));
+        assert_eq!(rejected(&limited, &unlimited, &status), Vec::<String>::new());
+    }
 }
