@@ -15,7 +15,7 @@ pub(super) fn draw(canvas: &mut Canvas<'_>, page: Page<'_>) {
     let height = canvas.height();
     let theme = canvas.theme;
     let blocks = fitted(page, width);
-    let need_of = |one: &Panel<'_>, width| panel::need(one, (width, height), theme);
+    let need_of = |one: &Panel<'_>, width| panel::need(one, width, height, theme);
     let needs_of = |panels: &[Panel<'_>], width| -> Vec<Need> {
         panels.iter().map(|one| need_of(one, width)).collect()
     };

@@ -20,7 +20,7 @@ const RECORD_ROWS: usize = 20;
 const MAP_ROWS: usize = 8;
 
 /// The rows that a panel of this width needs, on a page of this height.
-pub(super) fn need(panel: &Panel<'_>, (width, height): (usize, usize), theme: Theme) -> Need {
+pub(super) fn need(panel: &Panel<'_>, width: usize, height: usize, theme: Theme) -> Need {
     let width = width.saturating_sub(BOX);
     let rows = |least: usize, wanted: usize| (least.min(wanted), wanted, wanted);
     let (least, wanted, most) = match &panel.content {

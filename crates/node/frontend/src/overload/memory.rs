@@ -15,12 +15,19 @@ use crate::Frontend;
 /// That is far longer than clients retry a batch, which is two minutes by default.
 const IDLE_PRODUCER: Duration = Duration::from_secs(15 * 60);
 
+/// The part of the estimate that needs a walk over all partitions, so it is renewed less often.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct PartitionCosts {
+    producer_bytes: u64,
+    partition_bytes: u64,
+}
+
 /// The bytes of the producers and of the partitions. This looks at every partition that the node
 /// leads.
 pub(super) fn of_partitions(
     frontend: &Frontend,
     forget_idle_at: Option<TimestampMs>,
-) -> (u64, u64) {
+) -> PartitionCosts {
     let broker = &frontend.broker;
     let metadata = broker.metadata();
     let mut producers = 0;
@@ -35,13 +42,13 @@ pub(super) fn of_partitions(
         producers += copies * partition.with_leader(|leader| leader.producers().len());
         replicas += copies;
     }
-    let partitions = cost(metadata.partitions_total(), memory::PARTITION_BYTES)
+    let partition_bytes = cost(metadata.partitions_total(), memory::PARTITION_BYTES)
         + cost(replicas, memory::REPLICA_BYTES);
-    (cost(producers, memory::PRODUCER_BYTES), partitions)
+    PartitionCosts { producer_bytes: cost(producers, memory::PRODUCER_BYTES), partition_bytes }
 }
 
 /// The budget, with the result of [`of_partitions`].
-pub(super) fn budget(frontend: &Frontend, (producers, partitions): (u64, u64)) -> Budget {
+pub(super) fn budget(frontend: &Frontend, costs: PartitionCosts) -> Budget {
     let config = &frontend.broker.config;
     let (connections, encrypted) = frontend.clients.counts();
     let bytes_of = |state| match state {
@@ -49,7 +56,7 @@ pub(super) fn budget(frontend: &Frontend, (producers, partitions): (u64, u64)) -
             cost(connections, memory::CONNECTION_BYTES) + cost(encrypted, memory::ENCRYPTION_BYTES)
         }
         State::Groups => frontend.groups.charged_bytes(),
-        State::Producers => producers + frontend.transactions.charged_bytes(),
+        State::Producers => costs.producer_bytes + frontend.transactions.charged_bytes(),
         State::Sessions => {
             cost(frontend.sessions.partitions(), memory::SESSION_PARTITION_BYTES)
                 + cost(
@@ -66,7 +73,7 @@ pub(super) fn budget(frontend: &Frontend, (producers, partitions): (u64, u64)) -
     Budget {
         total: config.memory_budget.unwrap_or(u64::MAX),
         buffers: config.memory_bytes_max() + cost(reserves.iter().sum(), 1),
-        partitions,
+        partitions: costs.partition_bytes,
         caches,
         states: State::ALL.map(bytes_of),
         measured: process::anonymous_bytes(),

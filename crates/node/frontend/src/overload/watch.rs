@@ -52,7 +52,7 @@ struct Watch {
     intervals: VecDeque<Interval>,
     /// Of the process, when the interval began.
     cpu_time: Duration,
-    of_partitions: (u64, u64),
+    of_partitions: memory::PartitionCosts,
     /// The clients of the connections that were closed last.
     stalled: VecDeque<(Instant, String)>,
 }
@@ -65,7 +65,7 @@ pub(crate) async fn run(frontend: Arc<Frontend>) {
         began: Instant::now(),
         intervals: VecDeque::new(),
         cpu_time: process::cpu_time(),
-        of_partitions: (0, 0),
+        of_partitions: memory::PartitionCosts::default(),
         stalled: VecDeque::new(),
     };
     watch.look_at_memory();

@@ -187,7 +187,7 @@ fn give_ids(
         group.topics.extend(unknown.into_iter().map(|topic| {
             let none = topic.partition_indexes.iter().map(|index| (*index, Found::Nothing));
             let code = ResponseError::UnknownTopicId.code();
-            topic_of_many(code, (topic.name, none.collect())).with_topic_id(topic.topic_id)
+            topic_of_many(code, topic.name, none.collect()).with_topic_id(topic.topic_id)
         }));
     }
 }
@@ -301,15 +301,17 @@ fn one_of_many(
             (without_offsets(for_all.and(wanted)), refusal.code.code(), for_all)
         }
     };
-    let topics = found.into_iter().map(|topic| {
-        topic_of_many(for_all.unwrap_or_else(|| code_of(&head.access, &topic.0)), topic)
+    let topics = found.into_iter().map(|(name, partitions)| {
+        let topic_code = for_all.unwrap_or_else(|| code_of(&head.access, &name));
+        topic_of_many(topic_code, name, partitions)
     });
     OffsetFetchResponseGroup::default().with_error_code(code).with_topics(topics.collect())
 }
 
 fn topic_of_many(
     code: i16,
-    (name, partitions): (TopicName, Vec<(i32, Found)>),
+    name: TopicName,
+    partitions: Vec<(i32, Found)>,
 ) -> OffsetFetchResponseTopics {
     let partitions = partitions.into_iter().map(|(index, offset)| {
         let code = offset.code(code);
