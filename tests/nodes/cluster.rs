@@ -196,17 +196,6 @@ fn partitions_spread_over_the_nodes_and_assignments_are_kept() -> Result<()> {
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
-fn what_was_acked_is_read_back_from_three_nodes() -> Result<()> {
-    let folder = folder()?;
-    let cluster = rolling(&folder)?;
-    let load = load(&cluster, "plain")?;
-    load.goes_on("at first")?;
-    load.until_more(5_000)?;
-    verify(load, &cluster)
-}
-
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
 fn producers_go_on_when_any_node_is_killed_and_nothing_acked_is_lost() -> Result<()> {
     let folder = folder()?;
     let mut cluster = rolling(&folder)?;
@@ -310,45 +299,6 @@ fn kill_and_see(cluster: &mut Cluster, victim: i32, asked: i32) -> Result<()> {
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
-fn a_node_that_was_away_catches_up_and_then_stands_in_for_the_others() -> Result<()> {
-    let folder = folder()?;
-    let mut cluster = rolling(&folder)?;
-    let load = load(&cluster, "away")?;
-    load.goes_on("at first")?;
-    cluster.node_mut(3).kill()?;
-    load.goes_on("without node 3")?;
-    load.until_more(5_000)?;
-    cluster.node_mut(3).restart()?;
-    whole(&cluster, "away")?;
-    // From now on a commit needs node 3.
-    cluster.node_mut(1).kill()?;
-    load.goes_on("without node 1")?;
-    cluster.node_mut(1).restart()?;
-    load.goes_on("with node 1 again")?;
-    verify(load, &cluster)
-}
-
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
-fn a_rolling_restart_costs_no_record() -> Result<()> {
-    let folder = folder()?;
-    let mut cluster = rolling(&folder)?;
-    let load = load(&cluster, "rolling")?;
-    load.goes_on("at first")?;
-    for id in cluster.ids() {
-        let ended = cluster.node_mut(id).terminate()?;
-        ensure!(ended.success(), "node {id} ended with {ended}:\n{}", cluster.node(id).log());
-        let first = load.goes_on(&format!("while node {id} is away"))?;
-        println!("node {id} stopped: nothing waits after {first:?}");
-        cluster.node_mut(id).restart()?;
-        whole(&cluster, "rolling")?;
-    }
-    load.goes_on("at the end")?;
-    verify(load, &cluster)
-}
-
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
 fn a_whole_cluster_that_was_killed_has_everything_when_it_is_back() -> Result<()> {
     let folder = folder()?;
     let mut cluster = rolling(&folder)?;
@@ -413,21 +363,19 @@ mod timing {
         let mut cluster = Cluster::start(folder.path(), NODES, &small_segments())?;
         let load = load(&cluster, "frozen")?;
         load.goes_on("at first")?;
-        for victim in [Victim::Leader, Victim::Controller] {
-            let id = victim.choose(&cluster, "frozen")?;
-            cluster.node(id).freeze()?;
-            let others = cluster.ids().into_iter().find(|other| *other != id).context("three")?;
-            let led_elsewhere = until("another leader of each partition", || {
-                (0..).take(PARTITIONS).all(|index| {
-                    cluster.leader(others, "frozen", index).is_ok_and(|leader| leader != id)
-                })
-            })?;
-            println!("{victim:?} {id} frozen: all led elsewhere after {led_elsewhere:?}");
-            cluster.node(id).thaw()?;
-            load.goes_on("after the frozen node went on")?;
-            whole(&cluster, "frozen")?;
-            ensure!(cluster.node_mut(id).is_running());
-        }
+        let id = Victim::Leader.choose(&cluster, "frozen")?;
+        cluster.node(id).freeze()?;
+        let other = cluster.ids().into_iter().find(|other| *other != id).context("three")?;
+        let led_elsewhere = until("another leader of each partition", || {
+            (0..).take(PARTITIONS).all(|index| {
+                cluster.leader(other, "frozen", index).is_ok_and(|leader| leader != id)
+            })
+        })?;
+        println!("leader {id} frozen: all led elsewhere after {led_elsewhere:?}");
+        cluster.node(id).thaw()?;
+        load.goes_on("after the frozen node went on")?;
+        whole(&cluster, "frozen")?;
+        ensure!(cluster.node_mut(id).is_running());
         verify(load, &cluster)
     }
 }

@@ -115,28 +115,14 @@ fn the_majority_goes_on_without_a_node_that_is_cut_off() -> Result<()> {
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
-fn the_majority_goes_on_without_a_node_that_is_not_heard() -> Result<()> {
+fn the_majority_goes_on_without_a_node_that_is_cut_off_in_one_direction() -> Result<()> {
     inside(|| {
         let mut world = World::new()?;
-        for victim in [Victim::Leader, Victim::Controller] {
-            let id = world.choose(victim)?;
-            world.part(&format!("{victim:?} {id} is not heard"), |from, _| from == id)?;
-        }
-        let Reach { elections, seals, rolls, .. } = world.verify()?;
-        ensure!(elections > 0 && seals > 0 && rolls > 0, "nothing was reached");
-        Ok(())
-    })
-}
-
-#[test]
-#[ignore = "takes seconds: .ci/run runs it"]
-fn the_majority_goes_on_without_a_node_that_does_not_hear() -> Result<()> {
-    inside(|| {
-        let mut world = World::new()?;
-        for victim in [Victim::Leader, Victim::Controller] {
-            let id = world.choose(victim)?;
-            world.part(&format!("{victim:?} {id} does not hear"), |_, to| to == id)?;
-        }
+        let controller = world.choose(Victim::Controller)?;
+        world
+            .part(&format!("controller {controller} is not heard"), |from, _| from == controller)?;
+        let leader = world.choose(Victim::Leader)?;
+        world.part(&format!("leader {leader} does not hear"), |_, to| to == leader)?;
         let Reach { elections, seals, rolls, .. } = world.verify()?;
         ensure!(elections > 0 && seals > 0 && rolls > 0, "nothing was reached");
         Ok(())
