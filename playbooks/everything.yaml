@@ -6,7 +6,7 @@
 #   walrusctl playbook run playbooks/everything.yaml            # until every pair is reached
 #   walrusctl playbook run playbooks/everything.yaml --for 2h
 #
-# A new feature is one more entry of `features`.
+# A new feature is one more entry of `features`, or of `settings` if no counter shows its effect.
 
 playbook: 1
 about: Random combinations of all features lose no record and stop no client, whatever happens
