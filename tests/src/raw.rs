@@ -7,12 +7,13 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use bytes::{Bytes, BytesMut};
-use walrus_wire::kafka_protocol::{
-    messages::{MetadataRequest, RequestHeader, ResponseHeader},
-    protocol::{Decodable as _, Encodable as _, HeaderVersion as _, Request, StrBytes},
+use walrus_kafka_connection::{
+    request::{self, Header},
+    response::{self, Decoding},
 };
+use walrus_wire::kafka_protocol::{messages::MetadataRequest, protocol::Request};
 
 /// A connection that sends what it is told to.
 #[derive(Debug)]
@@ -66,15 +67,12 @@ impl<S: Read + Write> RawClient<S> {
     /// When it cannot be sent.
     pub fn send_body<R: Request>(&mut self, version: i16, body: &[u8]) -> Result<()> {
         self.correlation_id += 1;
+        let header =
+            Header { version, correlation_id: self.correlation_id, client_id: self.client_id };
         let mut frame = BytesMut::new();
-        let header = RequestHeader::default()
-            .with_request_api_key(R::KEY)
-            .with_request_api_version(version)
-            .with_correlation_id(self.correlation_id)
-            .with_client_id(Some(StrBytes::from_static_str(self.client_id)));
-        header.encode(&mut frame, R::header_version(version))?;
+        request::encode_head::<R>(&mut frame, header, body.len())?;
         frame.extend_from_slice(body);
-        self.send_frame(&frame)
+        self.send_bytes(&frame)
     }
 
     /// Sends bytes as one frame.
@@ -98,30 +96,24 @@ impl<S: Read + Write> RawClient<S> {
     /// # Errors
     /// When the connection ends, nothing comes, or it cannot be decoded.
     pub fn answer<R: Request>(&mut self, version: i16) -> Result<R::Response> {
-        let mut frame = self.answer_frame()?;
-        let header = ResponseHeader::decode(&mut frame, R::Response::header_version(version))?;
-        let response = R::Response::decode(&mut frame, version)?;
-        if header.correlation_id > self.correlation_id {
-            bail!("answer {} to request {}", header.correlation_id, self.correlation_id);
-        }
-        Ok(response)
+        let frame = self.answer_frame()?;
+        let answered = response::correlation_id(&frame).context("the answer has no header")?;
+        ensure!(
+            answered <= self.correlation_id,
+            "answer {answered} to request {}",
+            self.correlation_id
+        );
+        Ok(response::decode::<R>(&frame, version, Decoding::Lenient)?)
     }
 
     /// Decodes a frame that must answer the last request, with no byte to spare.
     ///
     /// # Errors
     /// When it is anything else.
-    pub fn decode_exactly<R: Request>(
-        &self,
-        version: i16,
-        mut frame: Bytes,
-    ) -> Result<R::Response> {
-        let header = ResponseHeader::decode(&mut frame, R::Response::header_version(version))?;
-        let answered = header.correlation_id;
+    pub fn decode_exactly<R: Request>(&self, version: i16, frame: Bytes) -> Result<R::Response> {
+        let answered = response::correlation_id(&frame).context("the answer has no header")?;
         ensure!(answered == self.correlation_id, "the answer is to request {answered}");
-        let response = R::Response::decode(&mut frame, version)?;
-        ensure!(frame.is_empty(), "{} bytes too many", frame.len());
-        Ok(response)
+        Ok(response::decode::<R>(&frame, version, Decoding::Exact)?)
     }
 
     /// The next answer's bytes.
@@ -131,7 +123,7 @@ impl<S: Read + Write> RawClient<S> {
     pub fn answer_frame(&mut self) -> Result<Bytes> {
         let mut length = [0; 4];
         self.stream.read_exact(&mut length)?;
-        let mut frame = vec![0; usize::try_from(i32::from_be_bytes(length))?];
+        let mut frame = vec![0; response::frame_bytes(i32::from_be_bytes(length))?];
         self.stream.read_exact(&mut frame)?;
         Ok(frame.into())
     }

@@ -2,12 +2,12 @@
 //!
 //! A task owns the socket. Any number of callers can send requests at the same time, up to
 //! [`IN_FLIGHT_MAX`], and a caller that stops waiting does not disturb the others. After the first
-//! error the connection is closed, and every waiting request gets the reason.
+//! error the connection is closed, and every waiting request gets the reason. The formats of
+//! requests and responses are in `walrus-kafka-connection`.
 
 mod sasl;
 
 use std::{
-    fmt,
     marker::PhantomData,
     sync::{
         Arc, OnceLock,
@@ -18,20 +18,20 @@ use std::{
 
 use bytes::{Bytes, BytesMut};
 use tokio::{
-    io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _},
+    io::AsyncWriteExt as _,
     sync::{Notify, mpsc, oneshot},
     task::JoinHandle,
     time::{Instant, timeout, timeout_at},
 };
 use walrus_admin_api::{Endpoint, connection::OWN_SOFTWARE};
+use walrus_kafka_connection::{
+    ReadError, read_frame,
+    request::{self, Header},
+    response::{self, Decoding},
+};
 use walrus_tls::{ReadHalf, Stream, WriteHalf};
-use walrus_wire::{
-    frame, guard,
-    kafka_protocol::{
-        error::ResponseError,
-        messages::{ApiVersionsRequest, RequestHeader},
-        protocol::{Decodable as _, Encodable as _, HeaderVersion as _, StrBytes},
-    },
+use walrus_wire::kafka_protocol::{
+    error::ResponseError, messages::ApiVersionsRequest, protocol::StrBytes,
 };
 
 use self::sasl::Session;
@@ -43,8 +43,6 @@ use crate::{
 
 /// The greatest number of requests without a response. The next one is sent after a response.
 const IN_FLIGHT_MAX: usize = 32;
-/// The greatest size of a response.
-const RESPONSE_BYTES_MAX: usize = 128 << 20;
 /// The key of ApiVersions, and the error that an older node returns for its version 3.
 const API_VERSIONS: i16 = 18;
 const UNSUPPORTED_VERSION: u8 = 35;
@@ -65,18 +63,8 @@ pub(crate) enum Role {
 enum Closed {
     #[error("it was closed")]
     Here,
-    #[error("the node closed it")]
-    ByNode,
-    #[error("it was closed within a response")]
-    Truncated,
     #[error("no response to {0} came in time")]
     Timeout(&'static str),
-    #[error("it uses HTTP, so this is not a client port")]
-    Http,
-    #[error("it uses TLS, so the client needs security.protocol=SSL or SASL_SSL")]
-    Tls,
-    #[error("a response has an invalid length: {0} bytes")]
-    Length(i32),
     #[error("it sent a response without a request")]
     Unrequested,
     #[error("it sent a response to another request than the oldest one")]
@@ -84,7 +72,9 @@ enum Closed {
     #[error("the login could not be renewed: {0}")]
     Login(String),
     #[error(transparent)]
-    Io(#[from] std::io::Error),
+    Read(ReadError),
+    #[error(transparent)]
+    Write(std::io::Error),
 }
 
 /// A request that is to be sent.
@@ -316,51 +306,23 @@ impl<R: Ask> Pending<R> {
         };
         let refused = R::KEY == API_VERSIONS && bytes.get(4..6) == Some(&[0, UNSUPPORTED_VERSION]);
         let version = if refused { 0 } else { self.version };
-        decode::<R>(&connection.address, version, &bytes)
-    }
-}
-
-/// Decodes a response from a frame without its length. The decoder trusts counts, so the guard
-/// checks them first.
-fn decode<R: Ask>(address: &Endpoint, version: i16, frame: &Bytes) -> Result<R::Response, Error> {
-    let malformed = |why: &dyn fmt::Display| {
-        let address = address.clone();
-        let why = why.to_string();
-        Error::Malformed { address, api: R::NAME, why }
-    };
-    let mut at = 4;
-    let header = frame.get(at..).ok_or_else(|| malformed(&"it has no header"))?;
-    if R::Response::header_version(version) > 0 {
-        at += guard::header_tags(header).map_err(|why| malformed(&why))?;
-    }
-    let mut body = frame.slice(at..);
-    match guard::check_response(R::KEY, version, &body) {
-        Some(Ok(_)) => R::Response::decode(&mut body, version).map_err(|why| malformed(&why)),
-        Some(Err(why)) => Err(malformed(&why)),
-        None => Err(malformed(&"its format is not known")),
+        response::decode::<R>(&bytes, version, Decoding::Guarded).map_err(|why| Error::Malformed {
+            address: connection.address.clone(),
+            api: R::NAME,
+            why: why.to_string(),
+        })
     }
 }
 
 /// The frame of a request: length, header and body.
 fn encode<R: Ask>(correlation_id: i32, version: i16, request: &R) -> Result<Bytes, Error> {
-    let failed = |why: &dyn fmt::Display| Error::Refused {
+    let header = Header { version, correlation_id, client_id: CLIENT_ID };
+    let mut frame = BytesMut::new();
+    request::encode(&mut frame, header, request).map_err(|why| Error::Refused {
         about: R::NAME.to_owned(),
         code: ResponseError::InvalidRequest,
-        message: Some(format!("the request cannot be encoded: {why}")),
-    };
-    let header = RequestHeader::default()
-        .with_request_api_key(R::KEY)
-        .with_request_api_version(version)
-        .with_correlation_id(correlation_id)
-        .with_client_id(Some(StrBytes::from_static_str(CLIENT_ID)));
-    let header_version = R::header_version(version);
-    let header_bytes = header.compute_size(header_version).map_err(|why| failed(&why))?;
-    let length = header_bytes + request.compute_size(version).map_err(|why| failed(&why))?;
-    let mut frame = BytesMut::with_capacity(4 + length);
-    let length = i32::try_from(length).map_err(|_wide| failed(&"it has 2 GiB or more"))?;
-    frame.extend_from_slice(&length.to_be_bytes());
-    header.encode(&mut frame, header_version).map_err(|why| failed(&why))?;
-    request.encode(&mut frame, version).map_err(|why| failed(&why))?;
+        message: Some(why.to_string()),
+    })?;
     Ok(frame.freeze())
 }
 
@@ -406,7 +368,7 @@ async fn send(
             writer.flush().await
         };
         if let Err(why) = written.await {
-            return why.into();
+            return Closed::Write(why);
         }
     }
     Closed::Here
@@ -415,51 +377,18 @@ async fn send(
 async fn receive(reader: &mut ReadHalf, waiting: &mut mpsc::Receiver<Waiting>) -> Closed {
     loop {
         // Reads before it waits for a request, so that it notices when an idle connection is closed.
-        let frame = match read_frame(reader).await {
+        // Each response has its own buffer, so that an idle connection holds no memory.
+        let frame = match read_frame(reader, &mut BytesMut::new()).await {
             Ok(frame) => frame,
-            Err(why) => return why,
+            Err(why) => return Closed::Read(why),
         };
         let Ok((correlation_id, response)) = waiting.try_recv() else {
             return Closed::Unrequested;
         };
-        if frame.first_chunk() != Some(&correlation_id.to_be_bytes()) {
+        if response::correlation_id(&frame) != Some(correlation_id) {
             return Closed::OutOfOrder;
         }
         // The caller may have stopped waiting.
         drop(response.send(frame));
     }
-}
-
-/// The next frame, without its length. The buffer grows with the bytes that arrive, not with the
-/// declared length.
-async fn read_frame(reader: &mut (impl AsyncRead + Unpin)) -> Result<Bytes, Closed> {
-    let length = match reader.read_i32().await {
-        Ok(length) => length,
-        Err(why) if why.kind() == std::io::ErrorKind::UnexpectedEof => {
-            return Err(Closed::ByNode);
-        }
-        Err(why) => return Err(why.into()),
-    };
-    if length.to_be_bytes() == *b"HTTP" {
-        return Err(Closed::Http);
-    }
-    // A TLS alert begins with its type and the major version of the protocol.
-    if length.to_be_bytes().starts_with(&[21, 3]) {
-        return Err(Closed::Tls);
-    }
-    let total = usize::try_from(length).ok().filter(|total| *total <= RESPONSE_BYTES_MAX);
-    let total = total.ok_or(Closed::Length(length))?;
-    let mut frame = BytesMut::new();
-    while frame.len() < total {
-        let room = frame::room(total, frame.len());
-        frame.reserve(room);
-        let left = u64::try_from(total - frame.len()).unwrap_or(u64::MAX);
-        let read = (&mut *reader).take(left).read_buf(&mut frame).await;
-        match read {
-            Ok(0) => return Err(Closed::Truncated),
-            Ok(_) => {}
-            Err(why) => return Err(why.into()),
-        }
-    }
-    Ok(frame.freeze())
 }

@@ -4,13 +4,12 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
-use bytes::BytesMut;
-use kafka_protocol::messages::{FindCoordinatorRequest, RequestHeader, ResponseHeader};
-use kafka_protocol::protocol::StrBytes;
-use kafka_protocol::protocol::{Decodable as _, Encodable as _, HeaderVersion as _, Request};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use kafka_protocol::messages::FindCoordinatorRequest;
+use kafka_protocol::protocol::{Request, StrBytes};
+use tokio::io::BufReader;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
+use walrus_kafka_connection::{PlainConnection, response::Decoding};
 
 use super::name_of;
 
@@ -19,21 +18,16 @@ const ANSWER_MAX: Duration = Duration::from_secs(30);
 const CONNECT_MAX: Duration = Duration::from_secs(10);
 /// The pause before a retry: `retry.backoff.ms` of the Java client.
 pub const RETRY: Duration = Duration::from_millis(100);
-/// Responses to the requests of this program are smaller.
-const ANSWER_BYTES_MAX: usize = 64 << 20;
+/// With a buffer, one system call reads a small response and its length. The rest of a large
+/// response bypasses the buffer.
+const READ_BUFFER_BYTES: usize = 4096;
+const CLIENT_ID: &str = "walrus-load";
 /// A FindCoordinator version for a single group.
 const FIND_VERSION: i16 = 2;
 
 /// A connection with one request in flight.
 #[derive(Debug)]
-pub struct Link {
-    stream: TcpStream,
-    correlation_id: i32,
-    out: BytesMut,
-    read: BytesMut,
-    /// The size of the longest response so far.
-    longest_bytes: usize,
-}
+pub struct Link(PlainConnection<BufReader<TcpStream>>);
 
 impl Link {
     /// Connects to `host:port`.
@@ -42,63 +36,14 @@ impl Link {
         let stream = stream
             .with_context(|| format!("no connection to {address} within {CONNECT_MAX:?}"))??;
         stream.set_nodelay(true)?;
-        let out = BytesMut::with_capacity(256);
-        let read = BytesMut::with_capacity(4096);
-        Ok(Self { stream, correlation_id: 0, out, read, longest_bytes: 0 })
+        let stream = BufReader::with_capacity(READ_BUFFER_BYTES, stream);
+        Ok(Self(PlainConnection::new(stream, CLIENT_ID, Decoding::Lenient)))
     }
 
     /// Sends a request and waits for its response. After an error the connection cannot be used.
     pub async fn ask<R: Request>(&mut self, version: i16, request: &R) -> Result<R::Response> {
-        timeout(ANSWER_MAX, self.exchange(version, request))
-            .await
-            .with_context(|| format!("no response within {ANSWER_MAX:?}"))?
-    }
-
-    async fn exchange<R: Request>(&mut self, version: i16, request: &R) -> Result<R::Response> {
-        self.correlation_id = self.correlation_id.wrapping_add(1);
-        let header = RequestHeader::default()
-            .with_request_api_key(R::KEY)
-            .with_request_api_version(version)
-            .with_correlation_id(self.correlation_id)
-            .with_client_id(Some(StrBytes::from_static_str("walrus-load")));
-        self.out.clear();
-        self.out.extend_from_slice(&[0; 4]);
-        header.encode(&mut self.out, R::header_version(version))?;
-        request.encode(&mut self.out, version)?;
-        let length = i32::try_from(self.out.len() - 4)?;
-        self.out[..4].copy_from_slice(&length.to_be_bytes());
-        self.stream.write_all(&self.out).await?;
-        let mut answer = self.receive().await?;
-        let header = ResponseHeader::decode(&mut answer, R::Response::header_version(version))?;
-        if header.correlation_id != self.correlation_id {
-            bail!(
-                "the broker responded to request {} instead of {}",
-                header.correlation_id,
-                self.correlation_id
-            );
-        }
-        R::Response::decode(&mut answer, version)
-    }
-
-    async fn receive(&mut self) -> Result<bytes::Bytes> {
-        // This reuses the memory of earlier responses. Later, a part of this one would be copied.
-        self.read.reserve(self.longest_bytes);
-        loop {
-            if let Some(prefix) = self.read.first_chunk() {
-                let length = usize::try_from(i32::from_be_bytes(*prefix))?;
-                if length > ANSWER_BYTES_MAX {
-                    bail!("the response is too large: {length} bytes");
-                }
-                if self.read.len() >= 4 + length {
-                    self.longest_bytes = self.longest_bytes.max(4 + length);
-                    let answer = self.read.split_to(4 + length).freeze();
-                    return Ok(answer.slice(4..));
-                }
-            }
-            if self.stream.read_buf(&mut self.read).await? == 0 {
-                bail!("the broker closed the connection");
-            }
-        }
+        let response = timeout(ANSWER_MAX, self.0.ask(version, request)).await;
+        Ok(response.with_context(|| format!("no response within {ANSWER_MAX:?}"))??)
     }
 }
 

@@ -55,7 +55,9 @@ impl<'a> Careless<'a> {
         loop {
             let number = self.requests.replace(self.requests.get() + 1);
             match self.habit {
-                Habit::Freeze => connection.send(11, &[self.fetch_of_first_partition()]).await?,
+                Habit::Freeze => {
+                    connection.send(11, &[self.fetch_of_first_partition()]).await?;
+                }
                 Habit::Flood | Habit::Reconnect => {
                     let all_topics = MetadataRequest::default().with_topics(None);
                     connection.exchange(9, &[all_topics], &mut Vec::new()).await?;
