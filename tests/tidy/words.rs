@@ -46,8 +46,13 @@ const KEPT: &[(&str, &str)] = &[
 ];
 
 /// What users do not see.
-const INTERNAL: [&str; 5] =
-    ["tests/", "crates/testing/", "crates/soak/sim/", "crates/soak/checker/", "storage/compare/"];
+const INTERNAL: [&str; 5] = [
+    "tests/",
+    "crates/testing/",
+    "crates/soak/replication-sim/",
+    "crates/soak/checker/",
+    "storage/compare/",
+];
 
 /// The sentences of a file that users read: texts in the code, and the help of programs, which is
 /// written as doc comments.

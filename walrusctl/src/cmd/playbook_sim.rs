@@ -5,7 +5,7 @@ use std::{ops::ControlFlow, thread, time::Duration};
 use serde::Serialize;
 use walrus_admin_api::Kind;
 use walrus_playbook::spec::Playbook;
-use walrus_sim::playbook::{
+use walrus_replication_sim::playbook::{
     Limit, Parameters, ProgressLine, Shrunk, SimulationPlan, search, shrink,
 };
 

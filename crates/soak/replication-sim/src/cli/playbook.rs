@@ -10,7 +10,9 @@ use std::{
 };
 
 use walrus_playbook::parse::{self, Variables};
-use walrus_sim::playbook::{Limit, Parameters, ProgressLine, SimulationPlan, play, search, shrink};
+use walrus_replication_sim::playbook::{
+    Limit, Parameters, ProgressLine, SimulationPlan, play, search, shrink,
+};
 
 /// Time limit for leaving out faults that a failure does not need.
 const SHRINK: Duration = Duration::from_secs(60);

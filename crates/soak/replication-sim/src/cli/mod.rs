@@ -7,7 +7,7 @@ use clap::{Parser, Subcommand};
 
 /// Simulates clusters with the real decisions of Walrus, one cluster for each seed
 #[derive(Debug, Parser)]
-#[command(version, args_conflicts_with_subcommands = true)]
+#[command(name = "walrus-sim", version, args_conflicts_with_subcommands = true)]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     pub(crate) command: Option<Command>,

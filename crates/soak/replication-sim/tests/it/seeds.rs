@@ -2,7 +2,7 @@
 //!
 //! `WALRUS_SIM_SECONDS` is how long to continue with other seeds.
 
-use walrus_sim::{Counts, run};
+use walrus_replication_sim::{Counts, run};
 use walrus_testing::{planted_bugs, seeds};
 
 /// The same worlds each time, and a check that every kind of event happened in them.

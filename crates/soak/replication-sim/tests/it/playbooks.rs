@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use walrus_playbook::{parse, spec::Playbook};
-use walrus_sim::playbook::{Parameters, SimulationPlan, SimulationResult, play};
+use walrus_replication_sim::playbook::{Parameters, SimulationPlan, SimulationResult, play};
 use walrus_testing::planted_bugs;
 
 /// Faults of most kinds, in three minutes.

@@ -6,7 +6,7 @@ use std::{
     thread,
 };
 
-use walrus_sim::{Counts, run as run_world};
+use walrus_replication_sim::{Counts, run as run_world};
 
 #[derive(Debug, clap::Args)]
 #[group(id = "worlds")]
