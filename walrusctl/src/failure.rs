@@ -141,6 +141,8 @@ impl Failure {
     #[must_use]
     pub fn next(mut self, next: impl Into<NextStep>) -> Self {
         // A cause that knows its remedy, as those of TLS do, knows it better than the caller.
+        // The remedy is part of the text, because the cause can also come from a node: nodes of
+        // all versions send a TLS error with a bucket or with the source of a link as one text.
         if let Some((cause, remedy)) = self.message.split_once("; next: ") {
             self.next = Some(remedy.into());
             self.message = cause.to_owned();
