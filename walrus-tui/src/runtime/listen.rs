@@ -27,7 +27,7 @@ pub struct Recording {
 
 /// Forwards the data of source `number` to the console, and records it.
 pub(super) fn listen(
-    told: Receiver<Update>,
+    updates: Receiver<Update>,
     number: u64,
     began: Instant,
     recording: Recording,
@@ -36,31 +36,36 @@ pub(super) fn listen(
     let named = thread::Builder::new().name("listen".to_owned());
     drop(named.spawn(move || {
         let mut recorder = Recorder::default();
-        let mut has_said = false;
-        while let Ok(told) = told.recv() {
+        let mut has_reported_error = false;
+        while let Ok(update) = updates.recv() {
             let now = UptimeMs(u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX));
-            let show = || send.send(Item::Update(number, told.clone())).is_ok();
+            let show = || send.send(Item::Update(number, update.clone())).is_ok();
             // If recording takes long, the data is forwarded first, so that the screen does not
             // wait. Otherwise both messages are sent together, which causes one redraw instead of
             // two.
-            let is_recorded = recording.in_memory && told.is_recorded();
-            let is_first = !is_recorded || recorder.takes_long(&told, now);
+            let is_recorded = recording.in_memory && update.is_recorded();
+            let is_first = !is_recorded || recorder.takes_long(&update, now);
             if is_first && !show() {
                 return;
             }
             if !is_recorded {
                 continue;
             }
-            let kept = keep(&mut recorder, &recording, &told, now);
+            let outcome = keep(&mut recorder, &recording, &update, now);
             if !is_first && !show() {
                 return;
             }
-            let is_heard = kept.said.is_none_or(|why| {
-                let is_new = !std::mem::replace(&mut has_said, true);
-                !is_new || send.send(Item::Message(Message::Said(why))).is_ok()
-            });
-            let kept = kept.told.is_none_or(|told| send.send(Item::Update(number, told)).is_ok());
-            if !kept || !is_heard {
+            if let Some(why) = outcome.error
+                && !has_reported_error
+            {
+                has_reported_error = true;
+                if send.send(Item::Message(Message::Said(why))).is_err() {
+                    return;
+                }
+            }
+            if let Some(record) = outcome.record
+                && send.send(Item::Update(number, record)).is_err()
+            {
                 return;
             }
         }
@@ -70,21 +75,23 @@ pub(super) fn listen(
 
 /// The result of recording a message.
 struct RecordingOutcome {
-    told: Option<Update>,
-    said: Option<String>,
+    /// The update that gives the console the new record.
+    record: Option<Update>,
+    /// Why the message was not recorded, or not written to the file.
+    error: Option<String>,
 }
 
 fn keep(
     recorder: &mut Recorder,
     recording: &Recording,
-    told: &Update,
+    update: &Update,
     now: UptimeMs,
 ) -> RecordingOutcome {
-    let record = match recorder.take(told, now) {
+    let record = match recorder.take(update, now) {
         Ok(record) => record,
         Err(why) => {
-            let said = Some(format!("not recorded: {why}"));
-            return RecordingOutcome { told: None, said };
+            let error = Some(format!("not recorded: {why}"));
+            return RecordingOutcome { record: None, error };
         }
     };
     let written = recording
@@ -92,7 +99,7 @@ fn keep(
         .as_ref()
         .map_or(Ok(()), |file| file.lock().unwrap_or_else(PoisonError::into_inner).push(&record));
     RecordingOutcome {
-        told: Some(Update::Kept(record)),
-        said: written.err().map(|why| why.to_string()),
+        record: Some(Update::Kept(record)),
+        error: written.err().map(|why| why.to_string()),
     }
 }
