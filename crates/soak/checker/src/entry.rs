@@ -104,6 +104,16 @@ pub enum Entry {
         /// The partition.
         p: i32,
     },
+    /// Reader `r` has come to this offset, and has received no further record before it.
+    Reached {
+        t: u64,
+        /// The reader.
+        r: u64,
+        /// The partition.
+        p: i32,
+        /// The offset.
+        o: i64,
+    },
     /// Reader `r` no longer reads a partition.
     Stops {
         t: u64,
@@ -224,6 +234,22 @@ pub enum Entry {
         /// The committed transactions that may lose their records before `from`.
         undecided: Undecided,
     },
+    /// A plan does not know the result of the transactions that have a record at one of these
+    /// offsets. From that record on, their records in this partition may be aborted. This is for a
+    /// plan that says more than the `undecided` of an [`Entry::Cut`] can.
+    Undecided {
+        t: u64,
+        topic: String,
+        /// The partition.
+        p: i32,
+        /// The first offset.
+        from: i64,
+        /// The offset after the last one.
+        to: i64,
+    },
+    /// Compaction may have seen all records that were sent to the topic until now. So they may have
+    /// replaced older records, even if a later cut takes them.
+    Compacted { t: u64, topic: String },
     /// The clients continue in a fork of a topic, and leave its source. So the fork counts as the same
     /// log. Comes before all other entries of the fork.
     Forked {

@@ -1,5 +1,6 @@
-//! Where plans have cut partitions. What clients saw beyond the new end of a log must be gone, the
-//! records of a gap may be, and everything else is checked as usual.
+//! Where plans have cut partitions. What clients saw beyond the new end of a log must be gone. The
+//! records of a gap may be gone at once, and must be after the run. Everything else is checked as
+//! usual.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -132,9 +133,10 @@ impl Cuts {
         self.of(place).iter().any(|cut| (offset < cut.from) != (other < cut.from))
     }
 
-    /// Whether the offset is in a gap at the time `t`.
+    /// Whether the offset is in a gap at the time `t`. A later cut may have freed it for a new record.
     pub(super) fn is_in_gap(&self, place: PartitionKey, offset: u64, t: u64) -> bool {
-        self.of(place).iter().any(|cut| cut.t <= t && cut.is_gap() && cut.takes(offset))
+        let newest = self.of(place).iter().rfind(|cut| cut.t <= t && cut.takes(offset));
+        newest.is_some_and(Cut::is_gap)
     }
 
     /// The greatest log start offset that the plans allow at the time `t`: the end of the gaps that

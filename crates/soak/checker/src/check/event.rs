@@ -16,6 +16,8 @@ pub(super) enum Event {
     Bounds { start: u64, end: u64, asked: Option<u64> },
     /// The reader reads from here.
     Starts { offset: u64 },
+    /// The reader has received all its records before this offset.
+    Reached { offset: u64 },
     /// The reader no longer reads.
     Stops,
     /// The reader received all records between two offsets, until this time and without a pause.
@@ -49,6 +51,7 @@ pub(super) fn write(
         Event::Read { from, to, until } => (4, [from, to, until]),
         Event::Committed { offset, asked } => (5, [offset, or_none(asked), 0]),
         Event::Fetched { offset, asked } => (6, [or_none(offset), or_none(asked), 0]),
+        Event::Reached { offset } => (7, [offset, 0, 0]),
     };
     sorter.push([place.0, t, line, (u64::from(reader) << 3) | kind, a, b, c])
 }
@@ -62,7 +65,8 @@ pub(super) fn read([place, t, _, kind, a, b, c]: [u64; 7]) -> (PartitionKey, u64
         3 => Event::Stops,
         4 => Event::Read { from: a, to: b, until: c },
         5 => Event::Committed { offset: a, asked: some(b) },
-        _ => Event::Fetched { offset: some(a), asked: some(b) },
+        6 => Event::Fetched { offset: some(a), asked: some(b) },
+        _ => Event::Reached { offset: a },
     };
     (PartitionKey(place), t, u32::try_from(kind >> 3).unwrap_or_default(), event)
 }

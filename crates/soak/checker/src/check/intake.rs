@@ -15,7 +15,7 @@ use super::{
     records::{self, What},
     schemas::Schemas,
     sort::Sorter,
-    sparse::{Input, Sent, Sparse},
+    sparse::{Doubt, Input, Sent, Sparse},
     tally::Tally,
     transactions::{Read, Transactions},
 };
@@ -89,6 +89,21 @@ impl Intake {
         Ok(self
             .cuts
             .add(place, Cut { t: time, from: offset(from)?, to, undecided, restore: None })?)
+    }
+
+    fn undecided(
+        &mut self,
+        time: u64,
+        place: PartitionKey,
+        raw_offsets: Range<i64>,
+    ) -> Result<(), Refusal> {
+        let offsets = offset(raw_offsets.start)?..offset(raw_offsets.end)?;
+        Ok(self.sparse.doubt(Doubt { t: time, place, offsets })?)
+    }
+
+    fn compacted(&mut self, time: u64, topic: &str) -> Result<(), Refusal> {
+        self.sparse.compacted(self.clients.topic(topic)?, time);
+        Ok(())
     }
 
     fn retained(&mut self, topic: &str) -> Result<(), Refusal> {
@@ -415,17 +430,19 @@ impl Intake {
         Ok(())
     }
 
-    fn starts(
+    /// A reader has a new position, which a cut lowers to the end of its partition. `event` gets it.
+    fn moves(
         &mut self,
         time: u64,
         reader_id: u64,
         partition: i32,
         raw_offset: i64,
+        event: fn(u64) -> Event,
     ) -> Result<(), Refusal> {
         let (reader, when, _) = self.when(time, reader_id, partition)?;
         let offset = offset(raw_offset)?.min(self.cuts.after(when.place, time).end);
         self.joined.end_read(&mut self.events, reader, when.place)?;
-        Ok(event::write(&mut self.events, when, reader, Event::Starts { offset })?)
+        Ok(event::write(&mut self.events, when, reader, event(offset))?)
     }
 
     fn stops(&mut self, time: u64, reader_id: u64, partition: i32) -> Result<(), Refusal> {

@@ -12,6 +12,7 @@ use std::{
     ops::Range,
 };
 
+pub(super) use self::divided::Doubt;
 use super::{
     clients::{Clients, PartitionKey},
     cuts::Cuts,
@@ -68,6 +69,8 @@ pub(super) struct Input {
 pub(super) struct Sparse {
     /// By topic: `delete.retention.ms` in microseconds, if it is compacted.
     topics: BTreeMap<u32, Option<u64>>,
+    /// By topic: compaction may have seen all records that were sent until this time.
+    compacted_until: BTreeMap<u32, u64>,
     /// Readers with `read_uncommitted`.
     uncommitted: BTreeSet<u32>,
     sent: BTreeMap<Record, Sent>,
@@ -80,6 +83,7 @@ pub(super) struct Sparse {
     inputs: Vec<Input>,
     /// The acknowledged records that cuts have given up.
     taken: Vec<divided::Taken>,
+    doubts: Vec<Doubt>,
     pub(super) jumps: Vec<Jump>,
     items: u64,
 }
@@ -87,6 +91,11 @@ pub(super) struct Sparse {
 impl Sparse {
     pub(super) fn declare(&mut self, topic: u32, tombstone_ms: Option<u64>) {
         self.topics.insert(topic, tombstone_ms.map(|ms| ms.saturating_mul(1_000)));
+    }
+
+    pub(super) fn compacted(&mut self, topic: u32, t: u64) {
+        let until = self.compacted_until.entry(topic).or_default();
+        *until = t.max(*until);
     }
 
     pub(super) fn has(&self, place: PartitionKey) -> bool {
@@ -193,6 +202,8 @@ pub(super) struct Judge<'a> {
     transactions: &'a Transactions,
     cuts: &'a Cuts,
     undecided: divided::UndecidedTransactions,
+    /// Transactions that had lost a record when their producers asked for the commit.
+    divided: BTreeSet<u64>,
     /// Transactions of which a `read_committed` consumer received a record.
     visible: BTreeSet<u64>,
     /// The records of each key.
@@ -212,8 +223,18 @@ impl<'a> Judge<'a> {
         let visible = visible.collect();
         let keys = BTreeMap::new();
         let undecided = divided::undecided(sparse, clients, transactions, cuts);
-        let mut judge =
-            Self { sparse, clients, partitions, transactions, cuts, undecided, visible, keys };
+        let divided = divided::divided(sparse, transactions);
+        let mut judge = Self {
+            sparse,
+            clients,
+            partitions,
+            transactions,
+            cuts,
+            undecided,
+            divided,
+            visible,
+            keys,
+        };
         let placed: BTreeSet<&Record> = sparse.log.values().collect();
         let unplaced = sparse.sent.keys().filter(|record| !placed.contains(record));
         let all = sparse.log.iter().map(|((_, offset), record)| (Some(*offset), record));
@@ -229,7 +250,7 @@ impl<'a> Judge<'a> {
     }
 
     pub(super) fn judge(&self, seen: &mut Seen, tally: &mut Tally) {
-        self.aborted_reads(tally);
+        self.forbidden_reads(tally);
         self.half_commits(tally);
         for jump in &self.sparse.jumps {
             self.jump(jump, tally);
@@ -255,12 +276,14 @@ impl<'a> Judge<'a> {
     fn fate(&self, transaction: Option<u64>) -> Ending {
         let Some(id) = transaction else { return Ending::Committed };
         match self.transactions.ending(id) {
+            Ending::Unknown if self.divided.contains(&id) => Ending::Aborted,
             Ending::Unknown if self.visible.contains(&id) => Ending::Committed,
             known => known,
         }
     }
 
-    fn aborted_reads(&self, tally: &mut Tally) {
+    /// Finds records that were read although they are aborted, or although a plan has given them up.
+    fn forbidden_reads(&self, tally: &mut Tally) {
         for (&(reader, (place, offset)), (t, record)) in &self.sparse.reads {
             let is_aborted = self.fate(self.sparse.about(record).transaction) == Ending::Aborted;
             if is_aborted && !self.sparse.uncommitted.contains(&reader) {
@@ -268,6 +291,14 @@ impl<'a> Judge<'a> {
                     let who = self.clients.who_reads(reader);
                     let record = self.name(record);
                     format!("{who} received {record}, whose transaction was aborted")
+                });
+            }
+            // A consumer during the run may have fetched the record before the cut.
+            let is_last = self.clients.readers[reader as usize].last;
+            if is_last && self.cuts.is_in_gap(place, offset, *t) {
+                self.report(tally, Kind::RefusedButRead, (place, offset), *t, || {
+                    let record = self.name(record);
+                    format!("{record} is in a gap in the plan of a cut, but is in the log")
                 });
             }
         }
@@ -326,12 +357,7 @@ impl<'a> Judge<'a> {
         let (Some(tombstone_us), Some(of_key)) = (tombstone_us, of_key) else {
             return Absence::Wrong;
         };
-        // After the run the newest record of a key is read, unless it is an old tombstone.
-        let is_last = self.clients.readers[reader as usize].last;
-        let replaces = |(at, other): &Version| {
-            other.t <= t && at.map_or(other.is_tombstone || !is_last, |at| at > offset)
-        };
-        if of_key.iter().any(replaces) {
+        if of_key.iter().any(|other| self.may_replace(jump, offset, sent, other)) {
             return Absence::Allowed;
         }
         if !sent.is_tombstone || t.saturating_sub(sent.t) < tombstone_us {
@@ -351,6 +377,26 @@ impl<'a> Judge<'a> {
             }
             _ => Absence::Allowed,
         }
+    }
+
+    /// Whether another record of its key explains that a jump has missed the record at this offset.
+    fn may_replace(&self, jump: &Jump, offset: u64, sent: Sent, version: &Version) -> bool {
+        let (other_offset, other) = *version;
+        if other.t > jump.t {
+            return false;
+        }
+        let compacted_until = self.sparse.compacted_until.get(&jump.place.topic());
+        if compacted_until.is_some_and(|until| other.t <= *until) {
+            return other_offset.map_or(other.t > sent.t, |other_offset| other_offset > offset);
+        }
+        // After the run the newest record of a key is read, unless it is an old tombstone. That
+        // shows its offset, and that its transaction is committed.
+        let may_be_unread = other.is_tombstone || !self.clients.readers[jump.reader as usize].last;
+        let Some(other_offset) = other_offset else { return may_be_unread };
+        let may_be_committed = may_be_unread
+            || !self.partitions.get(jump.place).is_read
+            || self.fate(other.transaction) == Ending::Committed;
+        other_offset > offset && may_be_committed
     }
 
     /// The transactions of a group that took effect have consumed each record exactly once.

@@ -19,7 +19,7 @@ use crate::{
 /// unknown W 0      refuse W 0
 /// start R 5        stop R            read R W 0+2@5      get R W 0
 /// bounds R 0..7    commit R 5        fetch R 5           fetch R none
-/// foreign R 5      empty R           unanswered R
+/// foreign R 5      empty R           unanswered R        reach R 5
 /// queue R 5 2      R acquired offset 5 with count 2; or released, finishing, finished, start
 /// registered 7 1   id 7 was acknowledged for schema 1; or resolved 7 1, denied 7, rejected 7
 /// restore 5 30     the plan ends at offset 5; the bucket was said to have all up to second 30
@@ -95,6 +95,7 @@ fn entry(t: u64, words: &[&str]) -> Entry {
         "unknown" => Entry::Unknown { t, span: span(2).0, why },
         "refuse" => Entry::Refused { t, span: span(2).0, why },
         "start" => Entry::Starts { t, r, p, o: number(2) },
+        "reach" => Entry::Reached { t, r, p, o: number(2) },
         "stop" => Entry::Stops { t, r, p },
         "read" | "get" => Entry::Read { t, r, span: span(3).0, o: span(3).1 },
         "foreign" => Entry::Foreign { t, r, p, o: number(2) },

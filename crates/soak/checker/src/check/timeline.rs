@@ -83,6 +83,12 @@ impl Timeline<'_> {
                 self.bounds(at, scene, Bounds { t: at.t, start, end }, asked);
             }
             Event::Starts { offset } => self.starts(at, scene, offset),
+            Event::Reached { offset } => {
+                if let Some(position) = scene.positions.get_mut(&at.reader) {
+                    self.jump(at, *position, offset);
+                    position.next = position.next.max(offset);
+                }
+            }
             Event::Stops => self.stops(at, scene),
             Event::Read { from, to, until } => {
                 if let Some(position) = scene.positions.get_mut(&at.reader) {

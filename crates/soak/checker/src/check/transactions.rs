@@ -84,10 +84,14 @@ impl Transactions {
         Ok(())
     }
 
+    /// Whether the commit was first requested after the time `t`.
+    pub(super) fn is_committing_after(&self, id: u64, t: u64) -> bool {
+        self.commits.get(&id).is_some_and(|asked| *asked > t)
+    }
+
     /// Whether the coordinator has acknowledged a commit that was first requested after the time `t`.
     pub(super) fn is_committed_after(&self, id: u64, t: u64) -> bool {
-        self.ending(id) == Ending::Committed
-            && self.commits.get(&id).is_some_and(|asked| *asked > t)
+        self.ending(id) == Ending::Committed && self.is_committing_after(id, t)
     }
 
     /// When a transaction ended; `u64::MAX` if it never did.

@@ -6,6 +6,7 @@ use crate::{
     check::{
         clients::{Reader, Writer},
         error::Refusal,
+        event::Event,
         records::What,
         schemas::SchemaEvent,
         sparse::Sent,
@@ -42,6 +43,11 @@ impl Intake {
                 let place = self.place(&topic, partition)?;
                 self.cut(time, place, from, to, undecided)
             }
+            Entry::Undecided { t: time, topic, p: partition, from, to } => {
+                let place = self.place(&topic, partition)?;
+                self.undecided(time, place, from..to)
+            }
+            Entry::Compacted { t: time, topic } => self.compacted(time, &topic),
             Entry::Forked { topic, source, .. } => Ok(self.clients.add_fork(topic, &source)?),
             Entry::Retained { topic, .. } => self.retained(&topic),
             Entry::Blocked { t: time, topic, p: partition, why } => {
@@ -67,6 +73,7 @@ impl Intake {
             Entry::Read { .. }
             | Entry::Foreign { .. }
             | Entry::Starts { .. }
+            | Entry::Reached { .. }
             | Entry::Lost { .. }
             | Entry::Stops { .. }
             | Entry::Bounds { .. }
@@ -92,7 +99,10 @@ impl Intake {
                 self.foreign(time, reader, partition, offset)
             }
             Entry::Starts { t: time, r: reader, p: partition, o: offset } => {
-                self.starts(time, reader, partition, offset)
+                self.moves(time, reader, partition, offset, |offset| Event::Starts { offset })
+            }
+            Entry::Reached { t: time, r: reader, p: partition, o: offset } => {
+                self.moves(time, reader, partition, offset, |offset| Event::Reached { offset })
             }
             Entry::Lost { t: time, r: reader, p: partition } => {
                 let (number, when, _) = self.when(time, reader, partition)?;

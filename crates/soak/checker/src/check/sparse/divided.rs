@@ -1,7 +1,10 @@
 //! Transactions that a cut divides. One whose marker is lost may be aborted if the plan says so,
 //! and none may be committed after it has lost records.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
 use super::{Judge, Jump, Position, Record, Sent, Sparse};
 use crate::{
@@ -33,6 +36,14 @@ pub(super) struct Taken {
     cut_at: u64,
 }
 
+/// See `Entry::Undecided`.
+#[derive(Debug)]
+pub(in crate::check) struct Doubt {
+    pub(in crate::check) t: u64,
+    pub(in crate::check) place: PartitionKey,
+    pub(in crate::check) offsets: Range<u64>,
+}
+
 /// The transactions that a cut may have aborted, by partition and number.
 pub(super) type UndecidedTransactions = BTreeMap<(PartitionKey, u64), UndecidedTransaction>;
 
@@ -40,11 +51,25 @@ pub(super) type UndecidedTransactions = BTreeMap<(PartitionKey, u64), UndecidedT
 pub(super) struct UndecidedTransaction {
     /// The time of the first such cut.
     since: u64,
-    /// By `read_committed` reader: the offsets of its records that were read after the run.
+    /// Its records at these offsets may be aborted.
+    offsets: Range<u64>,
+    /// By `read_committed` reader: the offsets of those records that were read after the run.
     read_back: BTreeMap<u32, Vec<u64>>,
 }
 
+impl UndecidedTransaction {
+    const fn new(since: u64, offsets: Range<u64>) -> Self {
+        Self { since, offsets, read_back: BTreeMap::new() }
+    }
+}
+
 impl Sparse {
+    pub(in crate::check) fn doubt(&mut self, doubt: Doubt) -> Result<(), EntryError> {
+        self.count(1)?;
+        self.doubts.push(doubt);
+        Ok(())
+    }
+
     /// Notes which of these records, acknowledged at the time `t`, a later cut gives up.
     pub(in crate::check) fn note_taken(
         &mut self,
@@ -81,6 +106,38 @@ impl Sparse {
         }
         last.into_values().collect()
     }
+
+    /// By transaction: the offsets of the records that a plan has put in doubt.
+    fn doubted(&self, doubt: &Doubt) -> BTreeMap<u64, Range<u64>> {
+        let mut doubted: BTreeMap<u64, Range<u64>> = BTreeMap::new();
+        let from_first = (doubt.place, doubt.offsets.start)..(doubt.place, u64::MAX);
+        for (&(_, offset), record) in self.log.range(from_first) {
+            let sent = self.about(record);
+            let Some(id) = sent.transaction else { continue };
+            if sent.t >= doubt.t {
+                continue;
+            }
+            if let Some(offsets) = doubted.get_mut(&id) {
+                offsets.end = offset + 1;
+            } else if doubt.offsets.contains(&offset) {
+                doubted.insert(id, offset..offset + 1);
+            }
+        }
+        doubted
+    }
+}
+
+/// The transactions that had lost a record when their producers asked for the commit.
+pub(super) fn divided(sparse: &Sparse, transactions: &Transactions) -> BTreeSet<u64> {
+    let mut divided = BTreeSet::new();
+    for Taken { record, cut_at, .. } in &sparse.taken {
+        if let Some(id) = sparse.about(record).transaction
+            && transactions.is_committing_after(id, *cut_at)
+        {
+            divided.insert(id);
+        }
+    }
+    divided
 }
 
 pub(super) fn undecided(
@@ -95,12 +152,22 @@ pub(super) fn undecided(
         for cut in cuts.of(place) {
             for begun in sparse.last_transactions(place, cut.from) {
                 if may_abort(cut, transactions, begun) {
-                    undecided.entry((place, begun.id)).or_insert_with(|| UndecidedTransaction {
-                        since: cut.t,
-                        read_back: BTreeMap::new(),
-                    });
+                    let whole = UndecidedTransaction::new(cut.t, 0..u64::MAX);
+                    undecided.entry((place, begun.id)).or_insert(whole);
                 }
             }
+        }
+    }
+    for doubt in &sparse.doubts {
+        for (id, offsets) in sparse.doubted(doubt) {
+            if transactions.is_committed_after(id, doubt.t) {
+                continue;
+            }
+            let new = UndecidedTransaction::new(doubt.t, offsets.clone());
+            let known = undecided.entry((doubt.place, id)).or_insert(new);
+            known.since = known.since.min(doubt.t);
+            known.offsets.start = known.offsets.start.min(offsets.start);
+            known.offsets.end = known.offsets.end.max(offsets.end);
         }
     }
     for (&(reader, (place, offset)), (_, record)) in &sparse.reads {
@@ -108,6 +175,7 @@ pub(super) fn undecided(
             && !sparse.uncommitted.contains(&reader)
             && let Some(id) = sparse.about(record).transaction
             && let Some(transaction) = undecided.get_mut(&(place, id))
+            && transaction.offsets.contains(&offset)
         {
             transaction.read_back.entry(reader).or_default().push(offset);
         }
@@ -136,7 +204,7 @@ impl Judge<'_> {
     pub(super) fn may_be_aborted(&self, jump: &Jump, offset: u64, sent: Sent) -> bool {
         let Some(id) = sent.transaction else { return false };
         let Some(undecided) = self.undecided.get(&(jump.place, id)) else { return false };
-        if jump.t < undecided.since {
+        if jump.t < undecided.since || !undecided.offsets.contains(&offset) {
             return false;
         }
         // An abort hides all records of the transaction that no cut separates. So a reader that has

@@ -58,6 +58,51 @@ fn a_loss_passes_only_if_a_plan_has_named_it() {
 }
 
 #[test]
+fn what_a_plan_has_given_up_is_gone_after_the_run() {
+    let all = format!("put o 0+6@0, {AFTERWARDS}, read z o 0+6@0, stop z");
+    check(&[gap(2, 4)], &all, &[RefusedButRead]);
+    check(&[end(4)], &all, &[RefusedButRead]);
+    // This consumer may have fetched the records before the cut.
+    check(&[gap(2, 4)], "put o 0+6@0, 60: start c 0, read c o 0+6@0", &[]);
+}
+
+#[test]
+fn a_gap_excuses_no_record_that_has_got_its_offset_after_a_later_cut() {
+    let plans = [gap(0, 2), end(0)];
+    let log = format!("put o 0+2@0, 60: put p 0@0, {AFTERWARDS}");
+    check(&plans, &format!("{log}, read z p 0@0, stop z"), &[]);
+    check(&plans, &format!("{log}, stop z"), &[Lost]);
+}
+
+#[test]
+fn a_record_that_a_cut_takes_replaces_older_ones_only_if_compaction_may_have_seen_it() {
+    let compacted = || Entry::Compacted { t: CUT_AT, topic: "t".into() };
+    let log = "put o 0@0 k1, put o 1@1 k1";
+    let lacks_older = sparse(Some(10_000), &format!("{log}, {AFTERWARDS}, stop z"));
+    assert_eq!(kinds(&[vec![end(1)], lacks_older.clone()].concat()), [Lost]);
+    assert_eq!(kinds(&[vec![end(1), compacted()], lacks_older].concat()), []);
+    let lacks_newer = format!("{log}, 60: put p 0@0 k1, {AFTERWARDS}, stop z");
+    let lacks_newer = sparse(Some(10_000), &lacks_newer);
+    assert_eq!(kinds(&[vec![end(0), compacted()], lacks_newer].concat()), [Lost]);
+}
+
+#[test]
+fn a_plan_puts_a_transaction_in_doubt_from_the_record_that_it_names() {
+    let doubt = |from, to| Entry::Undecided { t: CUT_AT, topic: "t".into(), p: 0, from, to };
+    let log = format!("put o 0+3@0 x1, committed 1, put o 3@4 x2, committed 2, {AFTERWARDS}");
+    check(&[doubt(0, 5)], &format!("{log}, stop z"), &[]);
+    check(&[doubt(0, 4)], &format!("{log}, stop z"), &[Lost]);
+    check(&[doubt(1, 2)], &format!("{log}, read z o 0@0, read z o 3@4, stop z"), &[]);
+    check(&[doubt(1, 2)], &format!("{log}, read z o 3@4, stop z"), &[Lost]);
+    check(&[doubt(1, 2)], &format!("{log}, read z o 0+2@0, read z o 3@4, stop z"), &[Torn]);
+    // A plan says nothing about a later record, or about a later commit.
+    let later_record = format!("put o 0@0 x1, 60: put o 1@1 x1, committed 1, {AFTERWARDS}, stop z");
+    check(&[doubt(0, 2)], &later_record, &[Lost]);
+    let later_commit = format!("put o 0@0 x1, 60: committing 1, committed 1, {AFTERWARDS}, stop z");
+    check(&[doubt(0, 2)], &later_commit, &[Lost]);
+}
+
+#[test]
 fn what_a_running_node_has_is_readable() {
     let mut entries = sparse(None, "put o 0+6@0, start c 0, read c o 0+2@0");
     assert_eq!(kinds(&entries), []);
@@ -151,6 +196,8 @@ fn a_producer_does_not_commit_half_a_transaction_across_a_cut() {
         let plans = [plan];
         check(&plans, &format!("{records}, 60: committing 1, committed 1"), &[HalfCommitted]);
         check(&plans, &format!("{records}, 60: committing 1, unsure 1"), &[]);
+        let unsure = format!("{records}, 60: committing 1, unsure 1, {AFTERWARDS}");
+        check(&plans, &format!("{unsure}, read z o 0@0, stop z"), &[AbortedRead]);
         // The old log may have had the whole transaction when the coordinator decided.
         check(&plans, &format!("{records}, committing 1, 60: committed 1"), &[]);
     }

@@ -79,6 +79,9 @@ fn a_consumer_jumps_only_over_markers_and_records_that_were_not_committed() {
         ("start c 0, read c o 0+2@0, read c o 2@3", &[AbortedRead]),
         ("start c 0, read c o 0@0, read c p 0@8", &[Skipped]),
         ("start c 0, read c o 0+2@0, read c o 1@1", &[Repeated]),
+        ("start c 0, read c o 0+2@0, reach c 8", &[]),
+        ("start c 0, read c o 0+2@0, reach c 1", &[]),
+        ("start c 0, read c o 0+2@0, reach c 9", &[Skipped]),
         // Another consumer shows that the transaction was committed.
         ("start g 5, read g o 3@5, start c 2, read c p 0@8", &[Skipped]),
         ("start d 2, read d o 2@3, read d o 3+2@5, read d p 0@8", &[]),
@@ -104,6 +107,11 @@ fn compaction_removes_only_records_that_a_later_one_has_replaced() {
         // A record without an outcome may have replaced it, but then it is in the log.
         ("put p 0 k2, start c 0, read c o 0@0, read c o 2@2", &[]),
         ("put p 0 k2, start z 0, read z o 0@0, read z o 2@2, stop z", &[Lost]),
+        // The same holds for a transaction without a known result.
+        ("put p 0@3 k2 x1, unsure 1, start c 0, read c o 0@0, read c o 2@2", &[]),
+        ("put p 0@3 k2 x1, unsure 1, start z 0, read z o 0@0, read z o 2@2, reach z 3", &[]),
+        ("put p 0@3 k2 x1, unsure 1, start z 0, read z o 0@0, read z o 2@2, stop z", &[Lost]),
+        ("put p 0@3 k1 x1, unsure 1, start z 0, read z o 1+2@1, read z p 0@3, stop z", &[]),
         // The first copy of a record that was sent twice.
         ("put a 0@4 k7, start c 3, read c a 0@3, start z 0, read z o 0+3@0, read z a 0@4", &[]),
     ];
