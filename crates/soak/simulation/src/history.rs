@@ -5,7 +5,7 @@ use std::cell::{Cell, RefCell};
 use walrus_checker::{
     check::{Checker, Limits},
     entry::Entry,
-    verdict::Seen,
+    verdict::{Example, Seen, Verdict},
 };
 
 use crate::outcome::{Failure, Rule};
@@ -38,23 +38,34 @@ impl History {
 
     /// Checks all entries, and returns how much they contain.
     pub(crate) fn judge(&self) -> Result<Seen, Failure> {
-        let unusable = |why| Rule::History.broken(format!("the history is not valid: {why}"));
-        let mut checker = Checker::new(&Limits::default());
-        for entry in self.preface.take().into_iter().chain(self.entries.take()) {
-            checker.push(entry).map_err(unusable)?;
+        let verdict = check(self.preface.take().into_iter().chain(self.entries.take()))?;
+        if verdict.is_clean() {
+            return Ok(verdict.seen);
         }
-        let verdict = checker.finish().map_err(unusable)?;
-        let mut lines = Vec::new();
-        for anomaly in &verdict.anomalies {
-            lines.push(format!("{}: {}", anomaly.kind.words(), anomaly.count));
-            for example in &anomaly.examples {
-                lines.push(format!("  {}/{}: {}", example.topic, example.partition, example.what));
-            }
-        }
-        if lines.is_empty() {
-            Ok(verdict.seen)
-        } else {
-            Err(Rule::History.broken(lines.join("\n")))
+        let place = |example: &Example| format!("{}/{}", example.topic, example.partition);
+        Err(Rule::History.broken(describe(&verdict, place)))
+    }
+}
+
+/// The checker's verdict on a history.
+pub(crate) fn check(entries: impl IntoIterator<Item = Entry>) -> Result<Verdict, Failure> {
+    let unusable = |why| Rule::History.broken(format!("the history is not valid: {why}"));
+    // With less memory the checker would sort in real files, which a simulated thread must not use.
+    let mut checker = Checker::new(&Limits { memory_bytes: usize::MAX, ..Limits::default() });
+    for entry in entries {
+        checker.push(entry).map_err(unusable)?;
+    }
+    checker.finish().map_err(unusable)
+}
+
+/// A line for each kind of anomaly, and one for each example, which begins with its `place`.
+pub(crate) fn describe(verdict: &Verdict, place: impl Fn(&Example) -> String) -> String {
+    let mut lines = Vec::new();
+    for anomaly in &verdict.anomalies {
+        lines.push(format!("{}: {}", anomaly.kind.words(), anomaly.count));
+        for example in &anomaly.examples {
+            lines.push(format!("  {}: {}", place(example), example.what));
         }
     }
+    lines.join("\n")
 }

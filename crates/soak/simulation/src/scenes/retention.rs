@@ -2,7 +2,7 @@
 //!
 //! After every few steps of the witness the log is read. Its start must be at least what was
 //! acknowledged or seen before, and at most what a request or the limit allows. The ledger gives up
-//! the records below the start, and judges the rest.
+//! the records below the start, and the checker judges the rest.
 
 use std::{collections::BTreeMap, ops::Range, rc::Rc, time::Duration};
 
@@ -19,6 +19,7 @@ use walrus_wire::kafka_protocol::{
 };
 
 use super::{
+    ledger::PartitionRead,
     site::Site,
     witness::{Witness, in_time},
 };
@@ -150,8 +151,7 @@ impl Story {
     }
 
     async fn judge(&mut self) -> Result<(), Failure> {
-        let mut read = Vec::new();
-        let mut stable = BTreeMap::new();
+        let mut reads = Vec::new();
         for partition in 0..self.site.topic.partitions {
             let topic = self.site.topic.name.as_str();
             let reading = read_steadily(&mut self.session, topic, partition, self.limit);
@@ -159,14 +159,12 @@ impl Story {
             self.follow_start(partition, &reading)
                 .map_err(|why| broken(&self.site, partition, &why))?;
             Box::pin(check_unserved(&self.site, partition, reading.stable.start - 1)).await?;
-            stable.insert(partition, reading.stable.end);
-            read.extend(reading.committed);
+            let mut records = reading.committed;
+            records.retain(|record| !self.witness.ledger.is_late_retry(record));
+            self.site.run.count("retention: records judged", records.len() as u64);
+            reads.push(PartitionRead { partition, records, stable_end: Some(reading.stable.end) });
         }
-        let ledger = &self.witness.ledger;
-        read.retain(|record| !ledger.is_late_retry(record));
-        self.site.run.count("retention: records judged", read.len() as u64);
-        let judged = ledger.judge(&read, &stable);
-        judged.map_err(|why| Rule::History.broken(format!("{}: {why}", self.site.topic.name)))
+        self.witness.ledger.judge(&self.site.topic.name, &reads)
     }
 
     /// Judges the start that a leader has shown, and gives up the records below it.

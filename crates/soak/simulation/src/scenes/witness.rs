@@ -8,7 +8,7 @@ use walrus_types::chance::Chance;
 use walrus_wire::kafka_protocol::error::ResponseError;
 
 use super::{
-    ledger::{Ledger, Outcome, Written},
+    ledger::{Ledger, Outcome, PartitionRead, Written},
     site::Site,
 };
 use crate::{
@@ -276,7 +276,8 @@ impl Witness {
         let mut value = self.records.to_be_bytes().to_vec();
         value.resize(value.len() + bytes, b'.');
         let drafted_at = self.site.run.now();
-        Written { partition, offset: -1, key: key.to_string(), value, transaction, drafted_at }
+        let key = Some(key.to_string());
+        Written { partition, offset: -1, key, value, transaction, drafted_at }
     }
 
     pub(super) async fn write(&mut self, partition: i32) -> Result<(), Failure> {
@@ -338,7 +339,7 @@ impl Witness {
         match in_time(&self.site, "a write in a transaction", writing).await? {
             Ok(record) => self.ledger.add(record),
             Err(why) => {
-                self.note_end(transaction, Outcome::Aborted)?;
+                self.note_end(transaction, Outcome::Aborted);
                 self.restart(who, &why).await?;
             }
         }
@@ -361,16 +362,16 @@ impl Witness {
             (Ending::Commit, Err(_)) => Outcome::Unknown,
             (Ending::Abort, _) => Outcome::Aborted,
         };
-        self.note_end(transaction, outcome)?;
+        self.note_end(transaction, outcome);
         if let Err(why) = result {
             self.restart(who, &why).await?;
         }
         Ok(outcome == Outcome::Committed)
     }
 
-    fn note_end(&mut self, transaction: usize, outcome: Outcome) -> Result<(), Failure> {
+    fn note_end(&mut self, transaction: usize, outcome: Outcome) {
         tracing::debug!(topic = %self.site.topic.name, transaction, ?outcome, "a transaction ends");
-        self.ledger.end(transaction, outcome).map_err(|why| self.broken(&why))
+        self.ledger.end(transaction, outcome);
     }
 
     /// Replaces a producer, as an application does after a fatal error.
@@ -463,18 +464,16 @@ impl Witness {
     }
 
     async fn judge(&mut self, stable: &BTreeMap<i32, i64>) -> Result<(), Failure> {
-        let mut read = Vec::new();
+        let topic = &self.site.topic.name;
+        let mut reads = Vec::new();
         for partition in self.partitions() {
-            let topic = &self.site.topic.name;
             let reading = read_all(&mut self.session, topic, partition, Isolation::Committed);
-            read.extend(in_time(&self.site, "a read", reading).await??);
+            let records = in_time(&self.site, "a read", reading).await??;
+            self.site.run.count("witness: records judged", records.len() as u64);
+            let stable_end = stable.get(&partition).copied();
+            reads.push(PartitionRead { partition, records, stable_end });
         }
-        self.site.run.count("witness: records judged", read.len() as u64);
-        self.ledger.judge(&read, stable).map_err(|why| self.broken(&why))
-    }
-
-    fn broken(&self, why: &str) -> Failure {
-        Rule::History.broken(format!("{}: {why}", self.site.topic.name))
+        self.ledger.judge(topic, &reads)
     }
 
     /// Notes that a partition has only these offsets, and continues at their end.
@@ -593,7 +592,7 @@ impl Witness {
 }
 
 async fn send(producer: &mut Producer, record: Written) -> Result<Written, Error> {
-    let sending = producer.send(record.partition, Some(&record.key), Some(&record.value));
+    let sending = producer.send(record.partition, record.key.as_deref(), Some(&record.value));
     let offset = Box::pin(sending).await?;
     Ok(Written { offset, ..record })
 }

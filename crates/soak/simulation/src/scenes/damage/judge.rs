@@ -1,4 +1,7 @@
 //! Judges what consumers get after damage. It only decides.
+//!
+//! The checker cannot do this, because no plan names these losses. Whether a record may be missing,
+//! and its offset be used again, depends on the copies and the evidence that the strikes have left.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,13 +63,30 @@ impl Judge<'_> {
             if is_among(&self.shown.uncommitted, record) {
                 judged.served += 1;
                 self.check_outcome(&records, index)?;
-            } else if !self.ledger.may_be_removed_by_compaction(index) {
+            } else if !self.may_be_compacted(&records, index) {
                 self.check_missing(&records, index, &mut judged)?;
             }
         }
         self.check_strangers(&records)?;
         self.check_needless_cut()?;
         Ok(judged)
+    }
+
+    /// Whether even `read_uncommitted` may lack this record: it may be aborted or replaced.
+    fn may_be_compacted(&self, records: &[&Written], index: usize) -> bool {
+        let old = records[index];
+        let replaces = |new: &&Written| {
+            let may_be_committed =
+                matches!(self.outcome(new), Outcome::Committed | Outcome::Unknown);
+            new.partition == old.partition && new.key == old.key && may_be_committed
+        };
+        let may_be_aborted = self.outcome(old) != Outcome::Committed;
+        self.ledger.is_compacted() && (may_be_aborted || records[index + 1..].iter().any(replaces))
+    }
+
+    /// A record without a transaction counts as committed.
+    fn outcome(&self, record: &Written) -> Outcome {
+        record.transaction.map_or(Outcome::Committed, |number| self.ledger.outcome(number))
     }
 
     /// This also protects the internal topics, whose records the ledger does not have.
@@ -196,16 +216,15 @@ impl Judge<'_> {
     fn check_outcome(&self, records: &[&Written], index: usize) -> Result<(), Failure> {
         let record = records[index];
         let is_visible = is_among(&self.shown.committed, record);
-        let is_wanted = match record.transaction.map(|number| self.ledger.outcome(number)) {
-            None | Some(Outcome::Committed) => true,
-            Some(Outcome::Open | Outcome::Divided | Outcome::Aborted) => false,
-            Some(Outcome::Unknown) => records.iter().any(|other| {
+        let is_wanted = match self.outcome(record) {
+            Outcome::Committed => true,
+            Outcome::Open | Outcome::Aborted => false,
+            Outcome::Unknown => records.iter().any(|other| {
                 other.transaction == record.transaction && is_among(&self.shown.committed, other)
             }),
         };
         // A compaction may lie between the two reads.
-        if is_visible == is_wanted || (is_wanted && self.ledger.may_be_removed_by_compaction(index))
-        {
+        if is_visible == is_wanted || (is_wanted && self.may_be_compacted(records, index)) {
             return Ok(());
         }
         if record.transaction.is_some() {
@@ -225,10 +244,7 @@ impl Judge<'_> {
     /// Whether the coordinator may not know that this record was committed (`docs/recovery.md`).
     fn may_be_forgotten(&self, records: &[&Written], index: usize) -> bool {
         let is_not_committed = |other: &&Written| {
-            other.partition == records[index].partition
-                && other
-                    .transaction
-                    .is_some_and(|number| self.ledger.outcome(number) != Outcome::Committed)
+            other.partition == records[index].partition && self.outcome(other) != Outcome::Committed
         };
         self.model.may_lose_coordinator_state() || records[index + 1..].iter().any(is_not_committed)
     }
@@ -277,12 +293,12 @@ mod tests {
     fn ledger_of(offsets: &[i64]) -> Ledger {
         let mut ledger = Ledger::new(false);
         let aborted = ledger.begin();
-        ledger.end(aborted, Outcome::Aborted).unwrap();
+        ledger.end(aborted, Outcome::Aborted);
         for (number, offset) in (0_u8..).zip(offsets) {
             ledger.add(Written {
                 partition: 0,
                 offset: *offset,
-                key: String::new(),
+                key: None,
                 value: vec![number],
                 transaction: (usize::from(number) + 1 == offsets.len()).then_some(aborted),
                 drafted_at: Duration::from_secs(number.into()),
