@@ -6,7 +6,7 @@ mod history;
 #[cfg(test)]
 mod tests;
 
-use std::{ops::Range, time::Duration};
+use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use walrus_admin_api::cut::{CutOutcome, PlannedCut};
 use walrus_checker::entry::{Entry, Undecided};
@@ -21,7 +21,7 @@ const TOPIC: &str = "witnessed";
 
 #[derive(Debug, Clone)]
 pub(super) struct Ledger {
-    is_compacted: bool,
+    pub(super) compaction: Compaction,
     /// The acknowledged records, oldest first.
     lines: Vec<Line>,
     /// By the number of the transaction.
@@ -30,6 +30,14 @@ pub(super) struct Ledger {
     plans: Vec<Entry>,
     /// The time in the history. It counts steps, because only their order matters.
     clock: u64,
+}
+
+/// Which records may replace older ones with their key.
+#[derive(Debug, Clone)]
+pub(super) enum Compaction {
+    /// Those before these offsets, by partition.
+    Before(BTreeMap<i32, i64>),
+    All,
 }
 
 /// An acknowledged record.
@@ -51,7 +59,7 @@ pub(super) enum Outcome {
     Open,
     Committed,
     Aborted,
-    /// Its commit has ended with an error.
+    /// Its commit has ended with an error, or a failover may have lost its marker.
     Unknown,
 }
 
@@ -65,7 +73,9 @@ struct Line {
 
 impl Ledger {
     pub(super) const fn new(is_compacted: bool) -> Self {
-        Self { is_compacted, lines: Vec::new(), outcomes: Vec::new(), plans: Vec::new(), clock: 0 }
+        let compaction =
+            if is_compacted { Compaction::All } else { Compaction::Before(BTreeMap::new()) };
+        Self { compaction, lines: Vec::new(), outcomes: Vec::new(), plans: Vec::new(), clock: 0 }
     }
 
     const fn tick(&mut self) -> u64 {
@@ -98,7 +108,7 @@ impl Ledger {
     }
 
     pub(super) const fn is_compacted(&self) -> bool {
-        self.is_compacted
+        matches!(self.compaction, Compaction::All)
     }
 
     /// The newest record among these offsets that is not given up.
@@ -118,16 +128,44 @@ impl Ledger {
         })
     }
 
-    /// Notes a cut. If the offsets end at `i64::MAX`, new records get them again.
+    /// Notes that a plan gives up these offsets, whose records compaction may have seen. If they
+    /// end at `i64::MAX`, new records get them again.
     pub(super) fn give_up(&mut self, partition: i32, offsets: &Range<i64>) {
         if offsets.is_empty() {
             return;
         }
+        self.plans.push(Entry::Compacted { t: self.clock, topic: TOPIC.to_owned() });
+        self.note_cut(partition, offsets);
+    }
+
+    /// Notes a failover to a mirror that ends at `cut`, and returns the number of records past it.
+    /// The mirror had the markers of all transactions that began before `stable_end`.
+    pub(super) fn fail_over(&mut self, partition: i32, stable_end: i64, cut: i64) -> u64 {
+        let mut first_offsets = BTreeMap::new();
+        let mut lost = 0;
+        for Line { record, is_given_up, .. } in &self.lines {
+            if *is_given_up || record.partition != partition {
+                continue;
+            }
+            lost += u64::from(record.offset >= cut);
+            if let Some(transaction) = record.transaction {
+                first_offsets.entry(transaction).or_insert(record.offset);
+            }
+        }
+        for (transaction, first_offset) in first_offsets {
+            if first_offset >= stable_end && self.outcome(transaction) == Outcome::Committed {
+                self.end(transaction, Outcome::Unknown);
+            }
+        }
+        self.note_cut(partition, &(cut..i64::MAX));
+        lost
+    }
+
+    fn note_cut(&mut self, partition: i32, offsets: &Range<i64>) {
         for line in &mut self.lines {
             line.is_given_up |= line.record.is_in(partition, offsets);
         }
         let t = self.tick();
-        self.plans.push(Entry::Compacted { t, topic: TOPIC.to_owned() });
         self.plans.push(Entry::Cut {
             t,
             topic: TOPIC.to_owned(),
@@ -177,6 +215,17 @@ impl Ledger {
             *outcome = Outcome::Aborted;
         }
         fork
+    }
+}
+
+impl Compaction {
+    fn covers(&self, record: &Written) -> bool {
+        match self {
+            Self::Before(ends) => {
+                ends.get(&record.partition).is_some_and(|end| record.offset < *end)
+            }
+            Self::All => true,
+        }
     }
 }
 

@@ -162,7 +162,8 @@ impl Story {
             let mut records = reading.committed;
             records.retain(|record| !self.witness.ledger.is_late_retry(record));
             self.site.run.count("retention: records judged", records.len() as u64);
-            reads.push(PartitionRead { partition, records, stable_end: Some(reading.stable.end) });
+            let stable_end = Some(reading.stable.end);
+            reads.push(PartitionRead { partition, records, start: 0, stable_end });
         }
         self.witness.ledger.judge(&self.site.topic.name, &reads)
     }

@@ -471,7 +471,7 @@ impl Witness {
             let records = in_time(&self.site, "a read", reading).await??;
             self.site.run.count("witness: records judged", records.len() as u64);
             let stable_end = stable.get(&partition).copied();
-            reads.push(PartitionRead { partition, records, stable_end });
+            reads.push(PartitionRead { partition, records, start: 0, stable_end });
         }
         self.ledger.judge(topic, &reads)
     }

@@ -26,6 +26,8 @@ const SHOWN_BYTES: usize = 24;
 pub(in crate::scenes) struct PartitionRead {
     pub(in crate::scenes) partition: i32,
     pub(in crate::scenes) records: Vec<Record>,
+    /// The cluster need not have the records before this offset.
+    pub(in crate::scenes) start: i64,
     /// The consumer has come at least this far. Without it, it has read the whole log.
     pub(in crate::scenes) stable_end: Option<i64>,
 }
@@ -57,6 +59,32 @@ impl Ledger {
         Err(Rule::History.broken(format!("{name}: {anomalies}")))
     }
 
+    /// Judges a read, and learns from it each unknown outcome that only one result explains. So the
+    /// next read must show the same.
+    pub(in crate::scenes) fn settle(
+        &mut self,
+        name: &str,
+        reads: &[PartitionRead],
+    ) -> Result<(), Failure> {
+        self.judge(name, reads)?;
+        for transaction in 0..self.outcomes.len() {
+            if self.outcome(transaction) != Outcome::Unknown {
+                continue;
+            }
+            let mut explains = |outcome| {
+                self.end(transaction, outcome);
+                self.judge(name, reads).is_ok()
+            };
+            let outcome = match (explains(Outcome::Committed), explains(Outcome::Aborted)) {
+                (true, false) => Outcome::Committed,
+                (false, true) => Outcome::Aborted,
+                _ => Outcome::Unknown,
+            };
+            self.end(transaction, outcome);
+        }
+        Ok(())
+    }
+
     fn add_records(&self, entries: &mut Vec<Entry>) -> Spans<'_> {
         let mut spans = Spans::new();
         let mut key_numbers = BTreeMap::new();
@@ -64,7 +92,7 @@ impl Ledger {
             let t = *acked_at;
             let span = Span { writer: WRITER, partition: record.partition, seq, count: 1 };
             // The checker accepts no compaction of a record without a key.
-            let key = record.key.as_ref().filter(|_| self.is_compacted);
+            let key = record.key.as_ref().filter(|_| self.compaction.covers(record));
             let key_number = key.map(|key| *key_numbers.entry(key).or_insert(seq));
             let transaction = record.transaction.map(|number| number as u64);
             entries.push(Entry::Sent { t, span, k: key_number, tombstone: false, x: transaction });
@@ -112,12 +140,23 @@ impl Ledger {
 impl PartitionRead {
     fn add_to<'a>(&'a self, entries: &mut Vec<Entry>, spans: &Spans<'a>, t: u64) {
         let partition = self.partition;
-        entries.push(Entry::Starts { t, r: READER, p: partition, o: 0 });
+        let seek = |offset| Entry::Starts { t, r: READER, p: partition, o: offset };
+        entries.push(seek(0));
+        // The reader seeks over missing offsets before the start, so the checker does not ask for them.
+        let mut next = 0;
         for record in &self.records {
+            let first_due = record.offset.min(self.start);
+            if next < first_due {
+                entries.push(seek(first_due));
+            }
+            next = record.offset + 1;
             entries.push(match spans.get(&content_of_read(record)) {
                 Some(span) => Entry::Read { t, r: READER, span: *span, o: Some(record.offset) },
                 None => Entry::Foreign { t, r: READER, p: partition, o: record.offset },
             });
+        }
+        if next < self.start {
+            entries.push(seek(self.start));
         }
         entries.push(match self.stable_end {
             Some(end) => Entry::Reached { t, r: READER, p: partition, o: end },

@@ -38,7 +38,8 @@ fn read(offsets: &[i64]) -> PartitionRead {
         value: Some(offset.to_string().into_bytes()),
         origin: None,
     };
-    PartitionRead { partition: 0, records: offsets.iter().map(record).collect(), stable_end: None }
+    let records = offsets.iter().map(record).collect();
+    PartitionRead { partition: 0, records, start: 0, stable_end: None }
 }
 
 fn accepts(ledger: &Ledger, offsets: &[i64]) -> bool {
@@ -148,4 +149,95 @@ fn a_failure_names_the_offset_and_what_was_expected_there() {
                     partition 0 (acknowledged: \"0\" with key \"key\"; read: nothing): record 0 of \
                     witness/0 was in the log, but was missing after the run";
     assert_eq!(failure.what, expected);
+}
+
+/// Offsets 0 and 1 are committed transactions. The mirror lacks the second marker, and offset 3.
+fn failed_over(is_compacted: bool) -> Ledger {
+    let mut ledger = Ledger::new(is_compacted);
+    for offset in 0..2 {
+        let transaction = ledger.begin();
+        ledger.add(written(offset, Some(transaction)));
+        ledger.end(transaction, Outcome::Committed);
+    }
+    ledger.add(Written { key: None, ..written(2, None) });
+    ledger.add(written(3, None));
+    assert_eq!(ledger.fail_over(0, 1, 3), 1);
+    ledger
+}
+
+/// Offset 2 has no key.
+fn read_mirror(offsets: &[i64]) -> [PartitionRead; 1] {
+    let mut read = read(offsets);
+    for record in read.records.iter_mut().filter(|record| record.offset == 2) {
+        record.key = None;
+    }
+    [read]
+}
+
+#[test]
+fn a_failover_loses_only_undecided_transactions_and_records_past_the_cut() {
+    for (offsets, is_right) in [
+        (&[0, 1, 2][..], true),
+        (&[0, 2], true),
+        (&[1, 2], false),
+        (&[0, 1], false),
+        (&[0, 1, 2, 3], false),
+    ] {
+        let judged = failed_over(false).judge("orders", &read_mirror(offsets));
+        assert_eq!(judged.is_ok(), is_right, "{offsets:?}");
+    }
+}
+
+#[test]
+fn what_a_failover_loses_excuses_no_compaction() {
+    assert!(failed_over(true).judge("orders", &read_mirror(&[1, 2])).is_ok());
+    assert!(failed_over(true).judge("orders", &read_mirror(&[2])).is_err());
+}
+
+#[test]
+fn an_outcome_that_was_read_never_changes() {
+    let outcomes = [read_mirror(&[0, 1, 2]), read_mirror(&[0, 2])];
+    for [first, second] in [[0, 1], [1, 0]] {
+        let mut ledger = failed_over(false);
+        ledger.settle("orders", &outcomes[first]).unwrap();
+        ledger.settle("orders", &outcomes[first]).unwrap();
+        assert!(ledger.settle("orders", &outcomes[second]).is_err());
+    }
+}
+
+#[test]
+fn an_offset_is_given_out_once() {
+    let mut ledger = ledger_of(&[], false);
+    assert!(ledger.judge("orders", &[]).is_ok());
+    ledger.add(Written { value: b"new".to_vec(), ..written(0, None) });
+    assert!(ledger.judge("orders", &[]).is_err());
+}
+
+#[test]
+fn a_record_may_be_missing_only_before_the_start_or_after_its_replacement() {
+    let key = |offset: i64| format!("key {}", offset % 2);
+    for (offsets, start, compacted_end, is_right) in [
+        (&[1, 2, 3][..], 0, 0, false),
+        (&[1, 2, 3], 1, 0, true),
+        (&[2, 3], 1, 0, false),
+        (&[0, 3], 3, 0, true),
+        (&[0, 0, 3], 3, 0, false),
+        (&[], 4, 0, true),
+        (&[1, 2, 3], 0, 3, true),
+        (&[2, 3], 0, 3, false),
+        (&[2, 3], 0, 4, true),
+        (&[0, 3], 0, 4, false),
+    ] {
+        let mut ledger = Ledger::new(false);
+        ledger.compaction = Compaction::Before(BTreeMap::from([(0, compacted_end)]));
+        for offset in 0..4 {
+            ledger.add(Written { key: Some(key(offset)), ..written(offset, None) });
+        }
+        let mut read = PartitionRead { start, ..read(offsets) };
+        for record in &mut read.records {
+            record.key = Some(key(record.offset).into_bytes());
+        }
+        let judged = ledger.judge("orders", &[read]);
+        assert_eq!(judged.is_ok(), is_right, "{offsets:?} from {start}, {compacted_end}");
+    }
 }

@@ -146,7 +146,7 @@ impl Leg<'_> {
             )));
         }
         run.count("links: cuts compared with their plan", planned.len() as u64);
-        witness.fail_over(run, &stable_ends, &cuts);
+        witness.fail_over(run, &stable_ends, &cuts)?;
         witness.read_back(&link.here).await?;
         self.check_commits(witness, &copied_commits, &cuts).await?;
         witness.work(&link.here).await?;

@@ -3,7 +3,7 @@
 //! ```text
 //!  mirror, journey     two stories about records and group offsets
 //!  application/        the story that also has schemas, retention, configs, a queue and access
-//!  witness, ledger     the clients of one topic, and what they were promised
+//!  witness             the clients of one topic, with a ledger of what they were promised
 //!  compare             a mirror against its source
 //!  link, site          the requests to one link and to one cluster
 //!  troubles            the faults of the second cluster, and those between the clusters
@@ -14,7 +14,6 @@
 mod application;
 mod compare;
 mod journey;
-mod ledger;
 mod link;
 mod mirror;
 mod site;

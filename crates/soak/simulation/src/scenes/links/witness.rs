@@ -1,13 +1,13 @@
 //! The clients of one topic: an idempotent producer, a transactional one, and a group's commits.
 //!
-//! They do not write the history, because its checker knows one log for each partition.
+//! They do not write the history of the run, in which each partition has one log. Their ledger makes
+//! a history of its own for each read of a site.
 
 use std::collections::BTreeMap;
 
 use walrus_types::{TimestampMs, chance::Chance};
 
 use super::{
-    ledger::{Fate, Gaps, Ledger, Written},
     link::Link,
     site::{Offsets, Site},
 };
@@ -22,6 +22,7 @@ use crate::{
         Topic,
         workloads::{Isolation, TransactionProtocol},
     },
+    scenes::ledger::{Ledger, Outcome, PartitionRead, Written},
 };
 
 pub(super) const GROUP: &str = "travellers";
@@ -37,7 +38,8 @@ const HISTORY_RECORDS: u64 = 3;
 pub(super) struct Witness<'a> {
     pub(super) topic: &'a Topic,
     random: Chance,
-    ledgers: BTreeMap<i32, Ledger>,
+    /// It lacks the records of transactions for which no commit was requested.
+    pub(super) ledger: Ledger,
     /// The number of records that it has sent.
     sent: u64,
     /// What the group has committed last.
@@ -51,39 +53,20 @@ pub(super) struct Witness<'a> {
     pub(super) schema_id: Option<i32>,
     /// By the number of a cluster: the offsets before which it need not have any record.
     starts: BTreeMap<u8, Offsets>,
-    pub(super) compaction: Compaction,
-}
-
-/// Which records may replace older ones with their key.
-#[derive(Clone)]
-pub(super) enum Compaction {
-    Before(Offsets),
-    All,
-}
-
-/// A record with its acknowledgement.
-struct Acked {
-    partition: i32,
-    offset: i64,
-    key: Option<String>,
-    value: Vec<u8>,
 }
 
 impl<'a> Witness<'a> {
     pub(super) fn new(run: &Run, topic: &'a Topic) -> Self {
-        let compaction =
-            if topic.is_compacted() { Compaction::All } else { Compaction::Before(Offsets::new()) };
         Self {
             topic,
             random: run.world.new_random(),
-            ledgers: BTreeMap::new(),
+            ledger: Ledger::new(topic.is_compacted()),
             sent: 0,
             commits: Offsets::new(),
             highest_commits: Offsets::new(),
             are_commits_ordered: !run.scenario.has_clock_jump(),
             schema_id: None,
             starts: BTreeMap::new(),
-            compaction,
         }
     }
 
@@ -100,11 +83,11 @@ impl<'a> Witness<'a> {
             for partition in 0..topic.partitions {
                 for number in 0..HISTORY_RECORDS {
                     let key = Some(format!("old key {number}"));
-                    let value = self.next_value();
-                    let sending =
-                        producer.send_at(partition, key.as_deref(), Some(&value), timestamp);
+                    let record = self.draft(site, partition, key);
+                    let key = record.key.as_deref();
+                    let sending = producer.send_at(partition, key, Some(&record.value), timestamp);
                     let offset = Box::pin(sending).await?;
-                    self.note(Acked { partition, offset, key, value }, Fate::Stored)?;
+                    self.ledger.add(Written { offset, ..record });
                 }
             }
             Ok(())
@@ -151,9 +134,9 @@ impl<'a> Witness<'a> {
         let leaving = async {
             let mut producer = self.transactional(site).await?;
             if self.random.one_in(2) {
-                return self.transact(&mut producer).await;
+                return self.transact(site, &mut producer).await;
             }
-            match self.fill(&mut producer).await {
+            match self.fill(site, &mut producer).await {
                 Err(why) if !why.is_fenced() => return Err(why),
                 _ => producer.abandon(),
             }
@@ -170,11 +153,19 @@ impl<'a> Witness<'a> {
     }
 
     /// Gives up what a failover with these cuts may lose.
-    pub(super) fn fail_over(&mut self, run: &Run, stable_ends: &Offsets, cuts: &Offsets) {
-        for (partition, ledger) in &mut self.ledgers {
-            let lost = ledger.fail_over(stable_ends[partition], cuts[partition]);
+    pub(super) fn fail_over(
+        &mut self,
+        run: &Run,
+        stable_ends: &Offsets,
+        cuts: &Offsets,
+    ) -> Result<(), Failure> {
+        // After the cut, the checker would not notice an offset past it that two records have got.
+        self.ledger.judge(&self.topic.name, &[])?;
+        for partition in 0..self.topic.partitions {
+            let lost = self.ledger.fail_over(partition, stable_ends[&partition], cuts[&partition]);
             run.count("links: records past the cut of a failover", lost);
         }
+        Ok(())
     }
 
     /// Reads the topic with `read_committed`, as soon as its open transactions have ended.
@@ -186,21 +177,15 @@ impl<'a> Witness<'a> {
         let attempt = async || site.has_reached(topic, Isolation::Committed, &ends).await;
         eventually(&site.run, Rule::Recovery, &wanted, attempt).await?;
         let starts = self.starts.get(&site.cluster.number);
-        let mut all = Vec::new();
-        for (partition, ledger) in &mut self.ledgers {
-            let start = starts.and_then(|starts| starts.get(partition)).copied().unwrap_or(0);
-            let compacted_end = match &self.compaction {
-                Compaction::Before(ends) => ends.get(partition).copied().unwrap_or(0),
-                Compaction::All => i64::MAX,
-            };
-            let records = site.records(topic, *partition, Isolation::Committed).await?;
-            ledger.settle(&records, Gaps { start, compacted_end }).map_err(|why| {
-                Rule::History.broken(format!("{}/{partition} at {}: {why}", topic.name, site.name))
-            })?;
+        let mut reads = Vec::new();
+        for partition in 0..topic.partitions {
+            let start = starts.and_then(|starts| starts.get(&partition)).copied().unwrap_or(0);
+            let records = site.records(topic, partition, Isolation::Committed).await?;
             site.run.count("links: records of the witness read", records.len() as u64);
-            all.extend(records);
+            reads.push(PartitionRead { partition, records, start, stable_end: None });
         }
-        Ok(all)
+        self.ledger.settle(&format!("{} at {}", topic.name, site.name), &reads)?;
+        Ok(reads.into_iter().flat_map(|read| read.records).collect())
     }
 
     async fn write(&mut self, site: &Site) -> Result<(), Error> {
@@ -209,11 +194,11 @@ impl<'a> Witness<'a> {
             Producer::new(site.session(), &self.topic.name, Guarantee::Idempotent).await?;
         let mut positions = BTreeMap::new();
         for _ in 0..self.random.between(1, 5) {
-            self.transact(&mut transactional).await?;
+            self.transact(site, &mut transactional).await?;
             for partition in 0..self.topic.partitions {
-                let acked = self.send(&mut idempotent, partition).await?;
-                positions.insert(partition, Position::at(acked.offset + 1));
-                self.note(acked, Fate::Stored)?;
+                let record = self.send(site, &mut idempotent, partition).await?;
+                positions.insert(partition, Position::at(record.offset + 1));
+                self.ledger.add(record);
             }
             sleep_ms(self.random.below(300)).await;
         }
@@ -249,8 +234,8 @@ impl<'a> Witness<'a> {
     }
 
     /// Commits or aborts one transaction. A fault may make it time out.
-    async fn transact(&mut self, producer: &mut Producer) -> Result<(), Error> {
-        let records = match self.fill(producer).await {
+    async fn transact(&mut self, site: &Site, producer: &mut Producer) -> Result<(), Error> {
+        let records = match self.fill(site, producer).await {
             Ok(records) => records,
             Err(why) if why.is_fenced() => return producer.abort().await,
             Err(why) => return Err(why),
@@ -258,43 +243,55 @@ impl<'a> Witness<'a> {
         if self.random.one_in(3) {
             return producer.abort().await;
         }
-        let fate = match producer.commit().await {
-            Ok(()) => Fate::Committed,
+        let outcome = match producer.commit().await {
+            Ok(()) => Outcome::Committed,
             Err(why) if why.is_fenced() => {
                 producer.abort().await?;
-                Fate::Unknown
+                Outcome::Unknown
             }
             Err(why) => return Err(why),
         };
-        for acked in records {
-            self.note(acked, fate)?;
+        // A failover decides each partition alone, so each has its own transaction in the ledger.
+        let mut transactions = BTreeMap::new();
+        for record in records {
+            let transaction =
+                *transactions.entry(record.partition).or_insert_with(|| self.ledger.begin());
+            self.ledger.add(Written { transaction: Some(transaction), ..record });
+            self.ledger.end(transaction, outcome);
         }
         Ok(())
     }
 
     /// Begins a transaction, and writes to most partitions.
-    async fn fill(&mut self, producer: &mut Producer) -> Result<Vec<Acked>, Error> {
+    async fn fill(&mut self, site: &Site, producer: &mut Producer) -> Result<Vec<Written>, Error> {
         producer.begin().await?;
         let mut records = Vec::new();
         for partition in 0..self.topic.partitions {
             for _ in 0..self.random.below(4) {
-                records.push(self.send(producer, partition).await?);
+                records.push(self.send(site, producer, partition).await?);
             }
         }
         Ok(records)
     }
 
-    async fn send(&mut self, producer: &mut Producer, partition: i32) -> Result<Acked, Error> {
+    async fn send(
+        &mut self,
+        site: &Site,
+        producer: &mut Producer,
+        partition: i32,
+    ) -> Result<Written, Error> {
         let mut key = None;
         if self.topic.is_compacted() {
             key = Some(format!("key {}", self.random.below(KEYS)));
         }
-        let value = self.next_value();
-        let offset = Box::pin(producer.send(partition, key.as_deref(), Some(&value))).await?;
-        Ok(Acked { partition, offset, key, value })
+        let record = self.draft(site, partition, key);
+        let sending = producer.send(partition, record.key.as_deref(), Some(&record.value));
+        let offset = Box::pin(sending).await?;
+        Ok(Written { offset, ..record })
     }
 
-    fn next_value(&mut self) -> Vec<u8> {
+    /// A record without its offset.
+    fn draft(&mut self, site: &Site, partition: i32, key: Option<String>) -> Written {
         self.sent += 1;
         let text = format!("record {}", self.sent);
         let mut value = Vec::new();
@@ -305,13 +302,7 @@ impl<'a> Witness<'a> {
             value.push(u8::try_from(2 * text.len()).expect("the text is short"));
         }
         value.extend(text.bytes());
-        value
-    }
-
-    fn note(&mut self, acked: Acked, fate: Fate) -> Result<(), Error> {
-        let Acked { partition, offset, key, value } = acked;
-        let written = Written { key, value, fate };
-        let noted = self.ledgers.entry(partition).or_default().note(offset, written);
-        noted.map_err(|why| Error::Invalid(format!("in partition {partition}, {why}")))
+        let drafted_at = site.run.now();
+        Written { partition, offset: -1, key, value, transaction: None, drafted_at }
     }
 }

@@ -7,7 +7,10 @@ use walrus_admin_api::link::{Compared, LinkAction};
 use super::{DAY_MS, FOR_EVER, POLICY, Play, RETENTION, configs, schemas};
 use crate::{
     outcome::Failure,
-    scenes::links::{link::Link, site::Site, witness::Compaction},
+    scenes::{
+        ledger::Compaction,
+        links::{link::Link, site::Site},
+    },
 };
 
 impl Play<'_> {
@@ -48,7 +51,7 @@ impl Play<'_> {
         let [events, prices] = self.topics;
         let is_small = self.small.is_some_and(|small| small.name == link.here.name);
         let retention = if is_small { DAY_MS.to_string() } else { FOR_EVER.to_owned() };
-        let policy = match self.promises.prices.compaction {
+        let policy = match self.promises.prices.ledger.compaction {
             Compaction::All => "compact",
             Compaction::Before(_) => "delete",
         };

@@ -27,7 +27,6 @@ use super::{
     link::{Link, Settings},
     site::{Offsets, Site, covers},
     troubles::Sites,
-    witness::Compaction,
 };
 use crate::{
     clients,
@@ -39,6 +38,7 @@ use crate::{
         links::Side,
         workloads::Isolation,
     },
+    scenes::ledger::Compaction,
 };
 
 const DAY_MS: i64 = 86_400_000;
@@ -147,7 +147,7 @@ impl Play<'_> {
             Step::Check => Box::pin(self.check()).await,
             Step::StopCompacting => self.stop_compacting().await,
             Step::StartCompacting => {
-                self.promises.prices.compaction = Compaction::All;
+                self.promises.prices.ledger.compaction = Compaction::All;
                 configs::set(&self.active.here, self.promises.prices.topic, POLICY, "compact").await
             }
             Step::DeleteRecords => Box::pin(self.delete_records()).await,
@@ -174,9 +174,9 @@ impl Play<'_> {
         let site = &self.active.here;
         let prices = &mut self.promises.prices;
         configs::set(site, prices.topic, POLICY, "delete").await?;
-        if matches!(prices.compaction, Compaction::All) {
+        if matches!(prices.ledger.compaction, Compaction::All) {
             let ends = site.ends(prices.topic, Isolation::Uncommitted).await?;
-            prices.compaction = Compaction::Before(ends);
+            prices.ledger.compaction = Compaction::Before(ends);
         }
         site.run.happened("links: compaction stopped");
         Ok(())

@@ -96,7 +96,7 @@ impl Play<'_> {
         self.active.change(&LinkAction::Failover, self.topics).await?;
         for (witness, stable_ends) in self.promises.witnesses().into_iter().zip(&stable_ends) {
             let cuts = self.active.cuts(witness.topic).await?;
-            witness.fail_over(&site.run, stable_ends, &cuts);
+            witness.fail_over(&site.run, stable_ends, &cuts)?;
             // The group's last commit may be lost, so only its next one is known again.
             witness.commits.clear();
         }

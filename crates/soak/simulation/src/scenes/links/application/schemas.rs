@@ -87,7 +87,7 @@ impl Ids {
         let mut ids = BTreeSet::new();
         for record in records {
             let tag = record.value.as_ref().and_then(|value| value.first_chunk::<5>());
-            let [_magic, id @ ..] = *tag.expect("the ledger has compared the value");
+            let [_magic, id @ ..] = *tag.expect("the checker has compared the value");
             ids.insert(i32::from_be_bytes(id));
         }
         for id in ids {
