@@ -1,6 +1,7 @@
 //! The scenes as a scenario names them. This is only data.
 
 use serde::{Deserialize, Serialize};
+pub(crate) use walrus_scenes::Harm;
 
 use super::{damage::DamagePlan, links::Plan};
 
@@ -175,13 +176,6 @@ pub(crate) enum ObjectKind {
     Tail,
     /// The newest snapshot of the metadata.
     Snapshot,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Harm {
-    Lost,
-    FlippedBit,
 }
 
 /// The node that lacks metadata.

@@ -8,7 +8,6 @@ use std::{rc::Rc, time::Duration};
 use tokio::time::{sleep, timeout};
 
 use super::{
-    losses::lead,
     site::{Site, own_plan},
     witness::{in_time, producer_at, session_at},
 };
@@ -42,7 +41,7 @@ pub(super) async fn play(
         let mut nodes = site.cluster.nodes();
         nodes.sort_by_key(|node| node.id != controller);
         let [controller, leader, follower] = &nodes[..] else { unreachable!("it has three nodes") };
-        lead(&site, leader.id).await;
+        site.lead(leader.id).await;
         if site.leader().await?.id == leader.id {
             act.took_effect_on(leader);
             let round = Round { site: &site, controller, leader, follower };

@@ -9,10 +9,11 @@
 //! | `site.rs` | the cluster and the topic of a scene, and the operator's commands there |
 //! | `witness.rs` | writes, ends transactions, rolls and reads |
 //! | `ledger.rs` | judges what was read |
-//! | `copies.rs` | fork, undelete and restore |
-//! | `objects.rs` | harms objects of the bucket, and skips a lost one |
+//! | `shared/` | the scenes that playbooks play too: fork, undelete, lost nodes, disks and objects |
+//! | `copies.rs` | a restore from the bucket |
+//! | `objects.rs` | harms objects of the bucket |
 //! | `takeover.rs` | takes the bucket away from a cluster that still runs |
-//! | `losses.rs` | lost nodes and disks |
+//! | `losses.rs` | a recovery from one node |
 //! | `damage/` | damaged, missing and older files |
 //! | `deposed.rs` | a leader that is replaced while its lease lasts |
 //! | `overload.rs` | slow links, slow flushes and a CPU limit |
@@ -32,6 +33,7 @@ mod losses;
 mod objects;
 mod overload;
 mod retention;
+mod shared;
 mod site;
 mod takeover;
 mod witness;
@@ -39,8 +41,9 @@ mod witness;
 use std::rc::Rc;
 
 use futures::FutureExt as _;
+use walrus_scenes::Story;
 
-use self::{losses::Sealed, site::Site, witness::Witness};
+use self::{site::Site, witness::Witness};
 use crate::{
     checks::{readable, replica_lists},
     operator::act::Act,
@@ -53,33 +56,26 @@ impl Scene {
     /// No scene holds `Run::stage`, because none is a fault of the scenario's cluster.
     pub(crate) async fn play(&self, run: &Rc<Run>) -> Result<(), Failure> {
         let act = &Act::new(run, self);
+        let shared = |script, story| shared::play(run, act, script, story).boxed_local();
         let playing = match self {
             Self::NodesDown => readable::with_nodes_down(run).boxed_local(),
             Self::Uncut { script } => uncut(run, act, script).boxed_local(),
-            Self::Fork { script } => copies::fork(run, act, script).boxed_local(),
-            Self::Undelete { script } => copies::undelete(run, act, script).boxed_local(),
+            Self::Fork { script } => shared(script, Story::Fork),
+            Self::Undelete { script } => shared(script, Story::Undelete),
             Self::Retention { script, limit, recreates } => {
                 retention::play(run, act, script, *limit, *recreates).boxed_local()
             }
-            Self::UnsafeSeal { script } => {
-                losses::node(run, act, script, Sealed::Return).boxed_local()
-            }
-            Self::GiveUpSegments { script } => {
-                losses::node(run, act, script, Sealed::AreGivenUp).boxed_local()
-            }
-            Self::GiveUpDisk { script } => losses::disk(run, act, script).boxed_local(),
-            Self::SkipObject { script, harm } => {
-                objects::skip(run, act, script, *harm).boxed_local()
-            }
+            Self::UnsafeSeal { script } => shared(script, Story::UnsafeSeal),
+            Self::GiveUpSegments { script } => shared(script, Story::LostSegments),
+            Self::GiveUpDisk { script } => shared(script, Story::LostDisk),
+            Self::SkipObject { script, harm } => shared(script, Story::SkippedObject(*harm)),
             Self::Restore { script, damage } => {
                 copies::restore(run, act, script, *damage).boxed_local()
             }
             Self::Recover { script, missed_steps } => {
                 losses::majority(run, act, script, *missed_steps).boxed_local()
             }
-            Self::SecondFailure { script } => {
-                losses::second_failure(run, act, script).boxed_local()
-            }
+            Self::SecondFailure { script } => shared(script, Story::SecondFailure),
             Self::DamageFiles { script, plan } => {
                 damage::play(run, act, script, plan).boxed_local()
             }

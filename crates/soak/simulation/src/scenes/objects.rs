@@ -1,27 +1,15 @@
-//! Objects that the bucket loses or damages, and `walrusctl bucket skip`.
+//! Objects that the bucket loses or damages.
 
-use std::rc::Rc;
-
-use walrus_admin_api::bucket::TaskRequest;
 use walrus_backup::names::{Area, Object};
 use walrus_metadata::Metadata;
-use walrus_types::{PartitionIndex, TopicPartition, chance::Chance};
+use walrus_types::{Offset, PartitionIndex, TopicPartition, chance::Chance};
 
-use super::{
-    site::{Site, plan_with_bucket},
-    takeover,
-    witness::Witness,
-};
+use super::site::Site;
 use crate::{
     checks,
-    clients::{Session, bounds},
-    operator::{act::Act, target::wrapping},
-    outcome::{Failure, Rule},
-    run::Run,
-    scenario::{
-        scenes::{Damage, Harm, Keeping, ObjectKind, Script},
-        workloads::Isolation,
-    },
+    operator::target::wrapping,
+    outcome::Failure,
+    scenario::scenes::{Damage, Harm, ObjectKind},
 };
 
 /// The path in the URL that `Cluster::set_up` gives a bucket.
@@ -100,55 +88,23 @@ fn inflict(site: &Site, name: &str, harm: Harm, at: u64) {
     site.run.count("harmed objects", has_hit.into());
 }
 
-pub(super) async fn skip(
-    run: &Rc<Run>,
-    act: &Act<'_>,
-    script: &Script,
+/// Harms the first batch of a segment that no node has, checks a Fetch from there, and returns the
+/// end of that segment.
+pub(super) async fn harm_only_copy(
+    site: &Site,
     harm: Harm,
-) -> Result<(), Failure> {
-    if !matches!(script.keeping, Keeping::Tiered | Keeping::Folded) {
-        act.skip("the topic is not tiered");
-        return Ok(());
-    }
-    let site = Site::own(run, plan_with_bucket(run, script), script).await?;
-    let mut witness = Witness::start(&site, script).await?;
-    witness.prepare(script).await?;
-    if script.keeping == Keeping::Folded {
-        Box::pin(witness.fold()).await?;
-    }
-    // The newest sealed segment stays on the nodes.
-    for _ in 0..2 {
-        witness.write(0).await?;
-        site.roll(Some(0)).await?;
-    }
+    random: &mut Chance,
+) -> Result<Offset, Failure> {
     let attempt = async || {
-        let mut entries = entries(&site, &*site.metadata().await?);
+        let mut entries = entries(site, &*site.metadata().await?);
         entries.retain(|entry| !entry.is_on_nodes && !entry.object.name.is_manifest());
         entries.retain(|entry| entry.object.bytes > 0);
         if entries.is_empty() { Err("the nodes have all".to_owned()) } else { Ok(entries) }
     };
     let entries = site.until("a segment is only in the bucket", attempt).await?;
-    let lost = &entries[witness.random.index(entries.len())];
-    inflict(&site, &path_of(lost), harm, witness.random.below(BATCH_BYTES_MIN));
-    checks::lost::fetch(run, &site.cluster, &site.topic, lost.object.name.segment.base).await?;
-    let to = lost.object.end;
-    let topic = &site.topic.name;
-    let request = |to| TaskRequest::Skip { topic: topic.clone(), partition: PartitionIndex(0), to };
-    let planned = site.until("a skip is planned", async || site.task(&request(None)).await).await?;
-    if planned.skip_to != Some(to) {
-        let what = format!("{topic} has lost an object that ends at {to}, but {planned:?}");
-        return Err(Rule::OperationsEnd.broken(what));
-    }
-    site.until("the object is skipped", async || site.task(&request(Some(to))).await).await?;
-    let has_moved = async || {
-        let mut session = Session::new(run, &site.cluster, topic);
-        let offsets = bounds(&mut session, topic, 0, Isolation::Uncommitted).await;
-        let start = offsets.map_err(|why| why.to_string())?.start;
-        if start == to.0 { Ok(()) } else { Err(format!("it starts at {start}")) }
-    };
-    site.until(&format!("it starts at {to}"), has_moved).await?;
-    act.took_effect(&[]);
-    witness.ledger.give_up(0, &(0..to.0));
-    Box::pin(witness.finish()).await?;
-    Box::pin(takeover::close(&mut witness, PREFIX)).await
+    let lost = &entries[random.index(entries.len())];
+    inflict(site, &path_of(lost), harm, random.below(BATCH_BYTES_MIN));
+    let base = lost.object.name.segment.base;
+    checks::lost::fetch(&site.run, &site.cluster, &site.topic, base).await?;
+    Ok(lost.object.end)
 }

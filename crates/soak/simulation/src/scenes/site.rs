@@ -11,7 +11,7 @@ use walrus_admin_api::{
 };
 use walrus_metadata::{Chain, Metadata, Sealed};
 use walrus_operator::State;
-use walrus_types::{Offset, PartitionIndex};
+use walrus_types::{NodeId, PartitionIndex};
 
 use crate::{
     cluster::{Cluster, POLL_EVERY},
@@ -98,13 +98,6 @@ fn topic_of(run: &Run, script: &Script, replicas: u8) -> Topic {
 
 pub(super) async fn is_ready(node: &Node) -> bool {
     node.inspect(|operator| async move { operator.state() == State::Ready }).await == Some(true)
-}
-
-/// The bucket has all segments before this offset.
-pub(super) fn uploaded_to(chain: &Chain) -> Offset {
-    let waits = |sealed: &Sealed| sealed.folder == 0 && sealed.bytes > 0;
-    let waiting = chain.sealed().iter().find(|(_, sealed)| waits(sealed));
-    waiting.map_or(chain.open().key.base, |(key, _)| key.base)
 }
 
 impl Site {
@@ -252,6 +245,15 @@ impl Site {
         self.until("it has a leader", attempt).await
     }
 
+    /// Tries to make a node the leader of the first partition. It may not be a replica there.
+    pub(super) async fn lead(&self, to: NodeId) {
+        let topic = self.topic.name.clone();
+        let wanted = Wanted::MoveLeader { topic, partition: PartitionIndex(0), to };
+        if let Err(why) = Box::pin(self.carry_out(&wanted)).await {
+            tracing::debug!(%why, "the leader stays where it is");
+        }
+    }
+
     /// Waits a while for a sealed entry of the first partition, and counts whether it has come.
     pub(super) async fn hope_for(&self, what: &str, is_it: impl Fn(u32, &Sealed) -> bool) {
         let until = Instant::now() + HOPE_MAX;
@@ -278,31 +280,6 @@ impl Site {
         let wanted = Wanted::Rollover { which: Which::These(vec![place]), per_minute: AT_ONCE };
         self.until("it is rolled", async || self.carry_out(&wanted).await).await?;
         Ok(())
-    }
-
-    /// Waits until the bucket has all sealed segments.
-    pub(super) async fn uploaded(&self) -> Result<(), Failure> {
-        let attempt = async || {
-            for chain in self.chains_now().await? {
-                let end = uploaded_to(&chain);
-                if end < chain.open().key.base {
-                    return Err(format!("the segment at offset {end} waits"));
-                }
-            }
-            Ok(())
-        };
-        self.until("it is uploaded", attempt).await
-    }
-
-    /// Waits until a snapshot in the bucket has the topic. Only then can it come back.
-    pub(super) async fn in_snapshot(&self) -> Result<(), Failure> {
-        let attempt = async || {
-            let plan = self.task(&TaskRequest::Verify { all: false }).await?.plan;
-            let mut topics = plan.unwrap_or_default().topics.into_iter();
-            let is_there = topics.any(|topic| topic.name == self.topic.name);
-            if is_there { Ok(()) } else { Err("a restore would lack it".to_owned()) }
-        };
-        self.until("a snapshot has it", attempt).await
     }
 
     /// Runs a task of the bucket on any node.
