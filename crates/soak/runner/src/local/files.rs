@@ -7,6 +7,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use walrus_scenes::Harm;
+
 /// The files in a directory and in all of its subfolders.
 pub(crate) fn below(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
@@ -27,6 +29,14 @@ pub(crate) fn below(folder: &Path) -> io::Result<Vec<PathBuf>> {
         }
     }
     Ok(files)
+}
+
+/// Deletes or damages a file.
+pub(crate) fn inflict(path: &Path, harm: Harm) -> io::Result<()> {
+    match harm {
+        Harm::Lost => fs::remove_file(path),
+        Harm::FlippedBit => flip_bit(path),
+    }
 }
 
 /// Flips a bit in the middle of a file.

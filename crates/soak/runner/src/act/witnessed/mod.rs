@@ -6,25 +6,24 @@
 //! scene.rs     the topic: its segments, their files, its nodes
 //! witness.rs   the client, and the steps that all faults share
 //! program.rs   the process of that client
-//! bucket.rs    fork, undelete, bucket-skip
-//! loss.rs      unsafe-seal, lose-segment, lose-disk
+//! shared/      the faults that are scenes of the simulation too
 //! link.rs      link-failover
 //! switch.rs    link-switch
-//! survival.rs  second-failure and damage, which may lose nothing
+//! survival.rs  damage, which may lose nothing
 //! ```
 
-mod bucket;
 mod link;
-mod loss;
 mod program;
 mod scene;
+mod shared;
 mod survival;
 mod switch;
 mod witness;
 
 use walrus_playbook::witnessed::{Damaged, Witnessed};
+use walrus_scenes::{Harm, Story};
 
-use self::{scene::Scene, survival::Harm, witness::Halt};
+use self::{scene::Scene, witness::Halt};
 use super::underway::Act;
 use crate::error::Error;
 
@@ -49,23 +48,24 @@ pub(super) async fn carry_out(act: &Act<'_>, fault: &Witnessed) -> Result<(), Er
 
 /// The futures are boxed, because each of them is large.
 async fn inject(scene: &Scene<'_>, fault: &Witnessed) -> Result<(), Halt> {
+    let shared = |story, like| Box::pin(shared::play(scene, story, like));
     match fault {
-        Witnessed::Fork { like } => Box::pin(bucket::fork(scene, like.as_deref())).await,
-        Witnessed::Undelete { like } => Box::pin(bucket::undelete(scene, like.as_deref())).await,
-        Witnessed::BucketSkip => Box::pin(bucket::skip(scene)).await,
-        Witnessed::UnsafeSeal => Box::pin(loss::open_segment(scene)).await,
-        Witnessed::LoseSegment => Box::pin(loss::sealed_segment(scene)).await,
-        Witnessed::LoseDisk => Box::pin(loss::disk(scene)).await,
+        Witnessed::Fork { like } => shared(Story::Fork, like.as_deref()).await,
+        Witnessed::Undelete { like } => shared(Story::Undelete, like.as_deref()).await,
+        Witnessed::BucketSkip => shared(Story::SkippedObject(Harm::Lost), None).await,
+        Witnessed::UnsafeSeal => shared(Story::UnsafeSeal, None).await,
+        Witnessed::LoseSegment => shared(Story::LostSegments, None).await,
+        Witnessed::LoseDisk => shared(Story::LostDisk, None).await,
+        Witnessed::SecondFailure => shared(Story::SecondFailure, None).await,
         Witnessed::LinkFailover => Box::pin(link::failover(scene)).await,
         Witnessed::LinkSwitch => Box::pin(switch::there_and_back(scene)).await,
-        Witnessed::SecondFailure => Box::pin(survival::second_failure(scene)).await,
         Witnessed::Damage { file, like } => {
             let like = like.as_deref();
             let (extension, harm) = match file {
                 Damaged::State => ("state", Harm::FlippedBit),
                 Damaged::Index => ("index", Harm::FlippedBit),
                 Damaged::Records => ("log", Harm::FlippedBit),
-                Damaged::Files => ("log", Harm::Deleted),
+                Damaged::Files => ("log", Harm::Lost),
                 Damaged::Object => return Box::pin(survival::damaged_object(scene, like)).await,
             };
             Box::pin(survival::damaged_files(scene, extension, harm, like)).await

@@ -12,6 +12,7 @@ use walrus_admin_api::{
 use walrus_admin_client::Client;
 use walrus_checker::entry::{Entry, Undecided};
 use walrus_kafka_client::{NewTopic, ResponseError};
+use walrus_scenes::{Harm, bucket::fork_name};
 use walrus_types::{NodeId, Offset, PartitionIndex};
 
 use super::witness::Halt;
@@ -30,8 +31,6 @@ use crate::{
 pub(super) const PARTITION: PartitionIndex = PartitionIndex(0);
 /// The reason of the operations.
 pub(super) const REASON: &str = "a playbook";
-/// For a cut that may abort no committed transaction.
-pub(super) const NONE_UNDECIDED: Undecided = Undecided::Named(Vec::new());
 
 /// The topic of one fault, with the run and the action to which it belongs.
 pub(super) struct Scene<'a> {
@@ -58,10 +57,6 @@ impl<'a> Scene<'a> {
 
     pub(super) fn now_us(&self) -> u64 {
         u64::try_from(self.run.log.began().elapsed().as_micros()).unwrap_or(u64::MAX)
-    }
-
-    pub(super) fn fork_name(&self) -> String {
-        format!("{}-fork", self.topic)
     }
 
     /// The configs that are set for a topic of the playbook, except for those that delete records.
@@ -108,7 +103,7 @@ impl<'a> Scene<'a> {
 
     /// Deletes the topic and its fork, as far as they exist.
     pub(super) async fn delete_topics(&self) -> Result<(), Error> {
-        for topic in [self.topic.clone(), self.fork_name()] {
+        for topic in [self.topic.clone(), fork_name(&self.topic)] {
             eventually(async || match self.run.cluster.kafka.delete_topic(&topic).await {
                 Err(why) if why.code() == Some(ResponseError::UnknownTopicOrPartition) => Ok(()),
                 deleted => Ok(deleted?),
@@ -152,24 +147,8 @@ impl<'a> Scene<'a> {
         Ok(())
     }
 
-    /// Seals the open segment, and waits until the bucket has all records.
-    pub(super) async fn upload(&self) -> Result<(), Error> {
-        self.roll().await?;
-        eventually(async || {
-            let chain = self.chain().await?;
-            match chain.items.iter().find(|segment| waits_for_upload(segment)) {
-                Some(segment) => Err(Error::failed(
-                    format_args!("the bucket lacks a segment of {}", self.topic),
-                    format_args!("that at offset {} is not uploaded", segment.base),
-                )),
-                None => Ok(()),
-            }
-        })
-        .await
-    }
-
-    /// The objects in the bucket of the segment at this offset, one for each revision.
-    pub(super) async fn objects(&self, base: Offset) -> Result<Vec<PathBuf>, Error> {
+    /// Harms the objects in the bucket of the segment at this offset, one for each revision.
+    pub(super) async fn harm_objects(&self, base: Offset, harm: Harm) -> Result<(), Error> {
         let topic_id = self.chain().await?.topic_id;
         let key_part = format!("/seg/{topic_id}/{PARTITION}/{:020}.", base.0);
         let what = format!("cannot find offset {base} of {} in the bucket", self.topic);
@@ -179,7 +158,11 @@ impl<'a> Scene<'a> {
         if objects.is_empty() {
             return Err(Error::failed(what, format_args!("no path contains {key_part}")));
         }
-        Ok(objects)
+        for object in objects {
+            let failed = |why| Error::failed(format_args!("cannot harm {}", object.display()), why);
+            files::inflict(&object, harm).map_err(failed)?;
+        }
+        Ok(())
     }
 
     pub(super) fn data_of(&self, node: NodeId) -> PathBuf {
@@ -227,12 +210,6 @@ impl<'a> Scene<'a> {
         self.run.log.note(format!("{node} runs again"));
         result
     }
-}
-
-/// An empty segment is never uploaded.
-fn waits_for_upload(segment: &Segment) -> bool {
-    let has_records = segment.end > Some(segment.base);
-    !segment.open && has_records && !segment.in_bucket
 }
 
 /// Finds the files of a partition's segments, also while its nodes are down.

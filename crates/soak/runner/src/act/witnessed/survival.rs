@@ -1,91 +1,24 @@
-//! The faults after which nothing may be missing: a second failure during a repair, and damage
-//! that another copy can heal.
+//! Damage that another copy can heal, so that nothing may be missing afterwards.
 
-use std::{collections::BTreeMap, fs};
+use std::fs;
 
 use walrus_admin_api::{bucket::TaskRequest, partition::Segment, plan::Wanted};
 use walrus_playbook::witnessed::Step;
+use walrus_scenes::{Harm, Story, bucket};
 use walrus_types::{NodeId, Offset};
 
 use super::{
-    bucket::make_fork,
     scene::{PARTITION, REASON, Scene},
+    shared::Real,
     witness::{Halt, Witness},
 };
 use crate::{
     act::retry::{eventually, in_time},
-    admin::{self, bucket_task, carry_out},
+    admin::{bucket_task, carry_out},
     error::Error,
-    local::files::flip_bit,
+    local::files::inflict,
     node_process::ProcessAction,
 };
-
-const REPAIR_RATE: &str = "repair.mib-per-second";
-/// At 1 MiB per second the repair of this much outlasts the start of a node.
-const BALLAST_MIB: u32 = 12;
-const WRITE_ONE_MIB: Step = Step::Write { records: 16, value_bytes: 64 << 10 };
-
-/// The repair is slowed down, so that the second node dies before it is complete.
-pub(super) async fn second_failure(scene: &Scene<'_>) -> Result<(), Halt> {
-    scene.create(2, BTreeMap::new()).await?;
-    admin::set(scene.admin, REPAIR_RATE, Some("1")).await?;
-    let done = kill_both(scene).await;
-    admin::set(scene.admin, REPAIR_RATE, None).await?;
-    done?;
-    Ok(wait_until_repaired(scene).await?)
-}
-
-/// Waits until each segment with records has both replicas again.
-async fn wait_until_repaired(scene: &Scene<'_>) -> Result<(), Error> {
-    eventually(async || {
-        let chain = scene.chain().await?;
-        let Some(segment) = chain.items.iter().find(|segment| lacks_a_replica(segment)) else {
-            return Ok(());
-        };
-        let what = format!("the repair of {} does not end", scene.topic);
-        let why = format!("the segment at offset {} is on {:?}", segment.base, segment.members);
-        Err(Error::failed(what, why))
-    })
-    .await
-}
-
-fn lacks_a_replica(segment: &Segment) -> bool {
-    segment.end > Some(segment.base) && segment.members.len() < 2
-}
-
-/// The witness reads and writes while the second node is down.
-async fn kill_both(scene: &Scene<'_>) -> Result<(), Halt> {
-    let mut witness = Witness::start(scene)?;
-    witness.begin_transactions().await?;
-    witness.end_transactions().await?;
-    for _ in 0..BALLAST_MIB {
-        witness.step(WRITE_ONE_MIB).await?;
-    }
-    let first = scene.open_segment_that("has two replicas", |open| open.members.len() == 2).await?;
-    let leader = first.leader;
-    let other = first.members.iter().copied().find(|member| *member != leader);
-    let other = other.ok_or_else(|| Error::failed("cannot find the follower", &scene.topic))?;
-    let has_failed_over =
-        |open: &Segment| open.members.len() == 2 && !open.members.contains(&leader);
-    let failover = async { Ok(scene.open_segment_that("has failed over", has_failed_over).await?) };
-    scene.while_down(leader, ProcessAction::Kill, failover).await?;
-    let is_repairing = scene.chain().await?.items.iter().any(lacks_a_replica);
-    let when = if is_repairing { "during the repair" } else { "when the repair was over" };
-    let meanwhile = async {
-        scene.act.took_effect(format!("{other} died after the return of {leader}, {when}"));
-        witness.step(Step::Read).await?;
-        witness.write_again().await
-    };
-    scene.while_down(other, ProcessAction::Kill, meanwhile).await?;
-    witness.read_back().await
-}
-
-/// What happens to each file.
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Harm {
-    FlippedBit,
-    Deleted,
-}
 
 /// Damages the files with this extension on one of three replicas, which then leads.
 pub(super) async fn damaged_files(
@@ -120,11 +53,7 @@ pub(super) async fn damaged_files(
     let damage = async {
         let found = find_files()?;
         for path in &found {
-            let harmed = match harm {
-                Harm::FlippedBit => flip_bit(path),
-                Harm::Deleted => fs::remove_file(path),
-            };
-            harmed.map_err(|why| Error::failed(&what, why))?;
+            inflict(path, harm).map_err(|why| Error::failed(&what, why))?;
         }
         Ok(found.len())
     };
@@ -132,7 +61,7 @@ pub(super) async fn damaged_files(
     let damaged = scene.while_down(node, ProcessAction::Stop, damage).await?;
     let effect = match harm {
         Harm::FlippedBit => "have a flipped bit",
-        Harm::Deleted => "are deleted",
+        Harm::Lost => "are deleted",
     };
     scene.act.took_effect(format!("{damaged} .{extension} files on {node} {effect}"));
     lead_again(scene, node).await?;
@@ -165,17 +94,17 @@ pub(super) async fn damaged_object(scene: &Scene<'_>, like: Option<&str>) -> Res
     scene.create(2, configs).await?;
     let mut witness = Witness::start(scene)?;
     divide_transactions(scene, &mut witness).await?;
-    scene.upload().await?;
-    for object in scene.objects(Offset(0)).await? {
-        flip_bit(&object).map_err(|why| {
-            Error::failed(format_args!("cannot damage {}", object.display()), why)
-        })?;
-    }
+    let stage = Real::new(scene, Story::Fork);
+    scene.roll().await?;
+    bucket::wait_until_uploaded(&stage).await?;
+    scene.harm_objects(Offset::ZERO, Harm::FlippedBit).await?;
     scene.act.took_effect(format!("the first object of {} has a flipped bit", scene.topic));
     in_time(bucket_task(scene.admin, &TaskRequest::Verify { all: true })).await?;
-    scene.upload().await?;
-    make_fork(scene).await?;
-    witness.step(Step::Follow { fork: scene.fork_name() }).await?;
+    scene.roll().await?;
+    bucket::wait_until_uploaded(&stage).await?;
+    let fork = bucket::fork_name(&scene.topic);
+    bucket::copy(&stage, &fork).await?;
+    witness.follow(scene, &fork).await?;
     witness.write_again().await?;
     witness.read_back().await
 }

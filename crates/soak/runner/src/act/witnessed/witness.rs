@@ -2,13 +2,14 @@
 
 use std::process::Command;
 
+use walrus_checker::entry::Entry;
 use walrus_playbook::witnessed::{Position, Reply, Step, Transactor};
 
 use super::{program::Program, scene::Scene};
 use crate::{
     error::{Error, Kind},
     local::Node,
-    login, programs,
+    login, plans, programs,
     shared::Run,
 };
 
@@ -138,6 +139,14 @@ impl<'a> Witness<'a> {
     pub(super) async fn write_again(&mut self) -> Result<(), Halt> {
         self.step(Step::Transact(Transactor::Aborting)).await?;
         self.step(Step::Write { records: RECORDS_AFTER, value_bytes: VALUE_BYTES }).await
+    }
+
+    /// Turns to a fork of the topic, which the checker then takes for the same log.
+    pub(super) async fn follow(&mut self, scene: &Scene<'_>, fork: &str) -> Result<(), Halt> {
+        let source = scene.topic.clone();
+        let forked = Entry::Forked { t: scene.now_us(), topic: fork.to_owned(), source };
+        plans::record(&scene.folder, &[forked])?;
+        self.step(Step::Follow { fork: fork.to_owned() }).await
     }
 
     /// All producers and readers continue after a cut.
