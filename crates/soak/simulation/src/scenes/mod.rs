@@ -10,10 +10,10 @@
 //! | `witness.rs` | writes, ends transactions, rolls and reads |
 //! | `ledger.rs` | judges what was read |
 //! | `shared/` | the scenes that playbooks play too: fork, undelete, lost nodes, disks and objects |
-//! | `copies.rs` | a restore from the bucket |
+//! | `restore.rs` | a restore from the bucket |
 //! | `objects.rs` | harms objects of the bucket |
 //! | `takeover.rs` | takes the bucket away from a cluster that still runs |
-//! | `losses.rs` | a recovery from one node |
+//! | `recover.rs` | a recovery from one node |
 //! | `damage/` | damaged, missing and older files |
 //! | `deposed.rs` | a leader that is replaced while its lease lasts |
 //! | `overload.rs` | slow links, slow flushes and a CPU limit |
@@ -23,15 +23,15 @@
 //! | `links/` | mirrors, promotions and failovers between two clusters |
 
 mod careless;
-mod copies;
 mod damage;
 mod deposed;
 mod growth;
 mod ledger;
 mod links;
-mod losses;
 mod objects;
 mod overload;
+mod recover;
+mod restore;
 mod retention;
 mod shared;
 mod site;
@@ -70,10 +70,10 @@ impl Scene {
             Self::GiveUpDisk { script } => shared(script, Story::LostDisk),
             Self::SkipObject { script, harm } => shared(script, Story::SkippedObject(*harm)),
             Self::Restore { script, damage } => {
-                copies::restore(run, act, script, *damage).boxed_local()
+                restore::play(run, act, script, *damage).boxed_local()
             }
             Self::Recover { script, missed_steps } => {
-                losses::majority(run, act, script, *missed_steps).boxed_local()
+                recover::play(run, act, script, *missed_steps).boxed_local()
             }
             Self::SecondFailure { script } => shared(script, Story::SecondFailure),
             Self::DamageFiles { script, plan } => {

@@ -20,7 +20,7 @@ use crate::{
     scenario::scenes::{Damage, Harm, Keeping, ObjectKind, Script},
 };
 
-pub(super) async fn restore(
+pub(super) async fn play(
     run: &Rc<Run>,
     act: &Act<'_>,
     script: &Script,

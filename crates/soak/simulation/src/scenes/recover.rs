@@ -32,7 +32,7 @@ struct RecoveredRange {
     end: i64,
 }
 
-pub(super) async fn majority(
+pub(super) async fn play(
     run: &Rc<Run>,
     act: &Act<'_>,
     script: &Script,
