@@ -8,7 +8,7 @@
 //! |---|---|
 //! | `site.rs` | the cluster and the topic of a scene, and the operator's commands there |
 //! | `witness.rs` | writes, ends transactions, rolls and reads |
-//! | `ledger.rs` | judges what was read |
+//! | `ledger.rs` | remembers what was written, for the checker |
 //! | `shared/` | the scenes that playbooks play too: fork, undelete, lost nodes, disks and objects |
 //! | `restore.rs` | a restore from the bucket |
 //! | `objects.rs` | harms objects of the bucket |
