@@ -81,8 +81,11 @@ fn paths(
         let child: Module = module.iter().cloned().chain([word.to_owned()]).collect();
         let is_start = pieces.get(at + 1) == Some(&Piece::Path)
             && !matches!(at.checked_sub(1).map(|before| pieces[before]), Some(Piece::Path));
+        // `pub(in path)` says who may use an item, and uses nothing itself.
+        let is_visibility =
+            pieces[..at].ends_with(&[Piece::Word("pub"), Piece::Sign('('), Piece::Word("in")]);
         let from = match word {
-            _ if !is_start => None,
+            _ if !is_start || is_visibility => None,
             "crate" => Some(Module::new()),
             "self" => Some(module.clone()),
             "super" => Some(module[..module.len().saturating_sub(1)].to_vec()),
