@@ -27,7 +27,6 @@ pub mod floor;
 pub mod follow;
 pub mod groups;
 pub mod latency;
-pub mod library_log;
 pub mod pace;
 pub mod pauses;
 pub mod payload;

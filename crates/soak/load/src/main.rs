@@ -24,7 +24,6 @@ use walrus_load::groups::committing::{self, CommittingSettings};
 use walrus_load::groups::heartbeats::{self, HeartbeatsSettings};
 use walrus_load::groups::idle::{self, IdleGroupsSettings};
 use walrus_load::groups::rebalance::{self, RebalanceSettings};
-use walrus_load::library_log;
 use walrus_load::pauses::{self, PausesSettings};
 use walrus_load::produce::{self, ProduceSettings};
 use walrus_load::requests::{self, RequestsSettings};
@@ -189,10 +188,6 @@ fn key_value(text: &str) -> Result<(String, String), String> {
 
 fn main() -> Result<ExitCode> {
     let cli = Cli::parse();
-    // The runner of a playbook keeps the standard error of its clients in files.
-    if matches!(cli.command, Command::Work(_) | Command::ReadBack(_) | Command::Witness(_)) {
-        library_log::print_errors();
-    }
     let output = Output { json: cli.json.as_deref() };
     let keep = |latency: walrus_load::latency::LatencySummary| {
         if cli.buckets { latency } else { latency.summary_only() }

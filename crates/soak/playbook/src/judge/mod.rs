@@ -244,11 +244,7 @@ fn proof(
         };
         if idle {
             let what = format!("workload {} did nothing", workload.name);
-            findings.push(not_proven(
-                "idle",
-                what,
-                "read the logs of its clients, in the directory clients of the report",
-            ));
+            findings.push(not_proven("idle", what, "see the errors of its clients in the history"));
         }
     }
     for invariant in invariants.iter().filter(|found| found.outcome == Outcome::NotProven) {
