@@ -92,8 +92,12 @@ impl Ledger {
             let t = *acked_at;
             let span = Span { writer: WRITER, partition: record.partition, seq, count: 1 };
             // The checker accepts no compaction of a record without a key.
-            let key = record.key.as_ref().filter(|_| self.compaction.covers(record));
-            let key_number = key.map(|key| *key_numbers.entry(key).or_insert(seq));
+            let mut key_number = None;
+            if let Some(key) = &record.key
+                && self.compaction.covers(record)
+            {
+                key_number = Some(*key_numbers.entry(key).or_insert(seq));
+            }
             let transaction = record.transaction.map(|number| number as u64);
             entries.push(Entry::Sent { t, span, k: key_number, tombstone: false, x: transaction });
             entries.push(Entry::Acked { t, span, o: Some(record.offset) });

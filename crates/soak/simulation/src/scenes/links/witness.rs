@@ -1,7 +1,7 @@
 //! The clients of one topic: an idempotent producer, a transactional one, and a group's commits.
 //!
-//! They do not write the history of the run, in which each partition has one log. Their ledger makes
-//! a history of its own for each read of a site.
+//! The history of a run allows only one log for each partition, but here each site has one. So the
+//! checker gets a separate history for each read of a site.
 
 use std::collections::BTreeMap;
 
