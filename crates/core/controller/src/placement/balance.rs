@@ -89,7 +89,7 @@ pub enum Cause {
     },
     /// Another node leads fewer partitions, has less traffic, or is preferred.
     Lease { from: NodeId, to: NodeId },
-    /// Another node has fewer replicas. The leader stays.
+    /// Another node has fewer replicas. The leader stays, unless it is the replica that leaves.
     Spread { from: NodeId, to: NodeId },
 }
 

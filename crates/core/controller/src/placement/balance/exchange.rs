@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use walrus_types::{NodeId, TopicId};
 
 use super::{Balancer, Cause, LedSegment, Step, exchange};
-use crate::placement::{FOLLOWED_WHOLE_MAX, Node, must_follow};
+use crate::placement::{FOLLOWED_WHOLE_MAX, Lead, Node, Why, must_follow};
 
 /// Which exchanges may have sealed segments copied.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -122,9 +122,10 @@ impl Balancer<'_> {
         must_lead > leaderships.div_ceil(able) || can_lead < leaderships / able
     }
 
-    /// Whether a step takes a replica from a node that has no more of them than `to`.
+    /// Whether a step leaves `to` with more replicas than the node that gives one up. A copy might
+    /// have to make up for that.
     pub(super) fn unbalances_replicas(&self, step: &Step, to: NodeId) -> bool {
-        step.left.is_some_and(|left| self.nodes.at(left).held <= self.nodes.at(to).held)
+        step.left.is_some_and(|left| self.nodes.at(left).held < self.nodes.at(to).held + 2)
     }
 
     /// The numbers of replicas of the nodes that may get some, the least first.
@@ -141,43 +142,63 @@ impl Balancer<'_> {
         total / u32::try_from(counts.len().max(1)).expect("far fewer nodes than u32 counts")
     }
 
-    /// Moves one replica from a node with many segments to the one with the fewest, if the
-    /// difference is larger than chance explains.
+    /// Moves one replica from a node with many segments to one with few, if the difference is
+    /// larger than chance explains.
     pub(super) fn level_one_replica(&mut self) -> bool {
         let counts = self.replica_counts();
-        let roomiest = counts.iter().min_by_key(|(_, id)| self.nodes.at(*id).fullness);
-        let Some(&(least, to)) = roomiest else {
+        let Some(roomiest) = counts.iter().map(|(_, id)| self.nodes.at(*id).fullness).min() else {
             return false;
         };
         let slack = 2 + self.mean_of_replicas() / 10;
-        for &(_, from) in counts.iter().rev().take_while(|(most, _)| *most >= least + slack) {
-            if let Some(step) = self.cheapest_replica(from, to) {
-                let leader = self.segments[step.at].leader;
-                let placed = self.as_placed(&step, leader, exchange(from, to));
-                self.make(step.at, placed, Cause::Spread { from, to });
-                return true;
+        for &(least, to) in &counts {
+            if self.nodes.at(to).fullness > roomiest {
+                continue;
+            }
+            for &(_, from) in counts.iter().rev().take_while(|(most, _)| *most >= least + slack) {
+                if let Some((step, leader)) = self.cheapest_replica(from, to) {
+                    let mut why = exchange(from, to);
+                    if leader != self.segments[step.at].leader {
+                        why.push(Why::Leads { node: leader, because: Lead::Share { from } });
+                    }
+                    let placed = self.as_placed(&step, leader, why);
+                    self.make(step.at, placed, Cause::Spread { from, to });
+                    return true;
+                }
             }
         }
         false
     }
 
-    /// The follower on `from` whose move to `to` copies the least.
-    fn cheapest_replica(&self, from: NodeId, to: NodeId) -> Option<Step> {
-        let mut best: Option<(u64, Step)> = None;
+    /// The replica on `from` whose move to `to` copies the least, and the leader afterwards. Of equal
+    /// ones, a follower moves. A leader must be able to move too: otherwise the move would wait until
+    /// a restart changes the leader, and that restart would copy data.
+    fn cheapest_replica(&self, from: NodeId, to: NodeId) -> Option<(Step, NodeId)> {
+        let mut best: Option<((u64, bool), Step, NodeId)> = None;
         for (at, segment) in self.segments.iter().enumerate() {
             let has = |id| segment.replicas.iter().any(|replica| replica.node == id);
-            let bytes = segment.bytes_to_copy();
-            let is_cheaper = best.as_ref().is_none_or(|(known, _)| bytes < *known);
-            if segment.leader == from || !has(from) || has(to) || !is_cheaper || !self.may_move(at)
-            {
+            let leads = segment.leader == from;
+            let cost = (segment.bytes_to_copy(), leads);
+            let is_cheaper = best.as_ref().is_none_or(|(known, ..)| cost < *known);
+            if !has(from) || has(to) || !is_cheaper || !self.may_move(at) {
                 continue;
             }
-            match self.exchanged(at, to, |id| id == from) {
-                Some(step) if bytes == 0 => return Some(step),
-                Some(step) => best = Some((bytes, step)),
-                None => {}
+            let leader = if leads { self.next_leader(at) } else { Some(segment.leader) };
+            let Some(leader) = leader else { continue };
+            let Some(step) = self.exchanged(at, to, |id| id == from) else { continue };
+            if cost == (0, false) {
+                return Some((step, leader));
             }
+            best = Some((cost, step, leader));
         }
-        best.map(|(_, step)| step)
+        best.map(|(_, step, leader)| (step, leader))
+    }
+
+    /// The follower with the fewest leaderships of those that may take over a segment.
+    fn next_leader(&self, at: usize) -> Option<NodeId> {
+        let segment = &self.segments[at];
+        let replicas = segment.replicas.iter().map(|replica| self.nodes.at(replica.node));
+        let followers = replicas.filter(|node| node.id != segment.leader && node.takes_leases());
+        let able = followers.filter(|node| self.step_to(at, node.id).is_some());
+        able.min_by_key(|node| node.leases).map(|node| node.id)
     }
 }

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use walrus_types::chance::Chance;
+
 use super::*;
 
 /// A partition: its open segment, the sets of its sealed segments, and its home.
@@ -21,8 +23,8 @@ fn stored(open: &str, holders: &[&str], home: &str, bytes: u64) -> Stored {
     Stored { open: set(open), holders, home: members(home), bytes }
 }
 
-/// The rolls of one round, each after the index of its partition.
-fn rolls(all: &str, partitions: &[Stored]) -> Vec<String> {
+/// The moves of one round.
+fn moves(all: &str, partitions: &[Stored]) -> Vec<Move> {
     let mut segments = Vec::new();
     for (index, stored) in (0..).zip(partitions) {
         let Stored { open: (replicas, leader), holders, home, bytes } = stored;
@@ -49,11 +51,39 @@ fn rolls(all: &str, partitions: &[Stored]) -> Vec<String> {
             old: OldData { home, holders, bytes: *bytes },
         });
     }
+    rebalance(&nodes(all), &segments, 100)
+}
+
+/// The rolls of one round, each after the index of its partition.
+fn rolls(all: &str, partitions: &[Stored]) -> Vec<String> {
     let say_move = |made: Move| {
         let placed = say(&Ok(made.placed));
         format!("{}: {}", made.partition.partition, placed.split(" write").next().unwrap())
     };
-    rebalance(&nodes(all), &segments, 100).into_iter().map(say_move).collect()
+    moves(all, partitions).into_iter().map(say_move).collect()
+}
+
+/// Makes all moves until the balance rests. Returns how many sealed segments had to follow.
+fn settle(all: &str, partitions: &mut [Stored]) -> usize {
+    let mut copies = 0;
+    for _round in 0..100 {
+        let moves = moves(all, partitions);
+        if moves.is_empty() {
+            return copies;
+        }
+        for Move { partition, placed, .. } in moves {
+            let stored = &mut partitions[usize::try_from(partition.partition.0).unwrap()];
+            stored.holders.push(stored.open.0.as_slice().into());
+            stored.open = (placed.replicas.clone(), placed.leader.node);
+            for holders in &mut stored.holders {
+                if must_follow(holders, &placed.replicas) {
+                    *holders = placed.replicas.as_slice().into();
+                    copies += 1;
+                }
+            }
+        }
+    }
+    panic!("the balance of {all} never rests");
 }
 
 #[test]
@@ -115,4 +145,37 @@ fn while_nodes_stand_in_only_a_new_node_gets_replicas() {
     };
     assert!(!moves_to("1 2 3:fenced=20 4 5", '4'));
     assert!(moves_to("1 2 3:fenced=20 4 5 6", '6'));
+}
+
+#[test]
+fn a_restart_copies_nothing_in_a_cluster_that_has_grown() {
+    for seed in 0..2000 {
+        let random = &mut Chance::seeded(seed);
+        let racks = 1 + random.index(3);
+        let up_to = |last: usize| {
+            let all: Vec<_> = (1..=last).map(|id| format!("{id}:rack={}", id % racks)).collect();
+            all.join(" ")
+        };
+        let mut partitions = Vec::new();
+        for at in 0..3 + random.index(20) {
+            let ids = (0..=random.index(3)).map(|next| ((at + next) % 3 + 1).to_string());
+            let open = ids.rev().collect::<Vec<_>>().join(" ") + "*";
+            let bytes = u64::try_from(1 + random.index(9)).unwrap();
+            partitions.push(stored(&open, &[], "", bytes));
+        }
+        let size = 4 + random.index(3);
+        for grown_to in 3..=size {
+            settle(&up_to(grown_to), &mut partitions);
+        }
+
+        // A restart brings each partition back to its nodes, but leaves other leaders.
+        let restarted = NodeId(i32::try_from(1 + random.index(size)).unwrap());
+        for Stored { open: (replicas, leader), .. } in &mut partitions {
+            let others: Vec<_> = replicas.iter().filter(|other| other.node != restarted).collect();
+            if others.len() < replicas.len() && !others.is_empty() {
+                *leader = others[random.index(others.len())].node;
+            }
+        }
+        assert_eq!(settle(&up_to(size), &mut partitions), 0, "seed {seed}");
+    }
 }
