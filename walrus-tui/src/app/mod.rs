@@ -274,7 +274,7 @@ impl App {
             }
             Message::Paste(text) if self.typing.is_some() => self.typed(&text),
             Message::Paste(_) | Message::Resized | Message::Tick => {}
-            Message::Update(told) => self.told(told),
+            Message::Update(update) => self.take_update(update),
             Message::Edited(draft) => return self.edited(*draft),
             Message::Said(what) => self.tell(what),
             Message::ChangeResponse(response) => return self.response(response),
@@ -285,8 +285,8 @@ impl App {
         Vec::new()
     }
 
-    fn told(&mut self, told: Update) {
-        match told {
+    fn take_update(&mut self, update: Update) {
+        match update {
             Update::Kept(record) => return self.kept(record),
             Update::Collected(all) => return self.tape.collected = all,
             Update::Ended(how) if self.is_replay() => return self.tape.end(how),
@@ -297,13 +297,13 @@ impl App {
         let details = self.details();
         match &mut self.past {
             None => {
-                self.model.hear(told, self.clock, &details);
+                self.model.hear(update, self.clock, &details);
                 self.relist();
             }
             Some(past) => {
-                past.arrived += u64::from(matches!(told, Update::Snapshot(_)));
+                past.arrived += u64::from(matches!(update, Update::Snapshot(_)));
                 if let Some(live) = &mut past.live {
-                    live.hear(told, self.clock, &details);
+                    live.hear(update, self.clock, &details);
                 }
             }
         }

@@ -311,7 +311,9 @@ fn next(report: &NodeGc, now: TimestampMs) -> Vec<Vec<String>> {
 
 #[cfg(test)]
 mod tests {
-    use walrus_admin_api::gc::{GcView, Holder, Kept, Leftover, Purpose, RetentionLook, WalFiles};
+    use walrus_admin_api::gc::{
+        GcView, Holder, Leftover, Purpose, RemovedSegments, RetentionLook, WalFiles,
+    };
     use walrus_types::{Epoch, Offset, PartitionIndex};
 
     use super::*;
@@ -375,7 +377,12 @@ mod tests {
                 expected_ms: TimestampMs(1_767_268_800_000),
                 for_ms: 7,
             }),
-            kept: Some(Kept { segments: 4, bytes: 5 << 20, oldest_ms: Some(9), keep_ms: 10 }),
+            kept: Some(RemovedSegments {
+                segments: 4,
+                bytes: 5 << 20,
+                oldest_ms: Some(9),
+                keep_ms: 10,
+            }),
             ..GcView::default()
         };
         NodeGc {

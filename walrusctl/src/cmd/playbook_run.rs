@@ -11,7 +11,7 @@ use walrus_admin_api::{Kind, plan::Danger, preview::Preview};
 use walrus_admin_client::Client;
 use walrus_playbook::{
     spec::{self, Target},
-    verdict::{Outcome, Verdict},
+    verdict::{Outcome, RunVerdict},
 };
 use walrus_runner::{Done, Options, View};
 use walrus_types::{TimestampMs, time::Utc};
@@ -36,7 +36,7 @@ struct PlaybookResult {
     /// Whether the run was stopped early.
     stopped: bool,
     #[serde(flatten)]
-    verdict: Verdict,
+    verdict: RunVerdict,
 }
 
 impl Kind for PlaybookResult {

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 pub use walrus_admin_parts::gc::{
-    DUE_MAX, DueSegment, GcView, HELD_MAX, HeldSegment, Holder, Kept, LEFTOVERS_MAX, Leftover,
-    NEXT_MAX, NextSegment, Purpose, RetentionLook, RetentionPause, WalFiles,
+    DUE_MAX, DueSegment, GcView, HELD_MAX, HeldSegment, Holder, LEFTOVERS_MAX, Leftover, NEXT_MAX,
+    NextSegment, Purpose, RemovedSegments, RetentionLook, RetentionPause, WalFiles,
 };
 use walrus_types::{NodeId, TimestampMs};
 

@@ -54,7 +54,7 @@ pub struct GcView {
     /// Deleted segments whose files are kept for a while, so that a mistake can be undone. Missing
     /// if the node is too old to report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub kept: Option<Kept>,
+    pub kept: Option<RemovedSegments>,
     /// Deprecated. Only a node of version 0.4.0 that has kept files reports it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wal_files: Option<WalFiles>,
@@ -78,7 +78,8 @@ pub struct RetentionPause {
 /// Segments that retention removed from their partitions and whose files are kept for a while, so
 /// that a mistake can be undone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
-pub struct Kept {
+#[schema(as = Kept)]
+pub struct RemovedSegments {
     pub segments: u64,
     /// Bytes of their files.
     pub bytes: u64,

@@ -70,7 +70,7 @@ pub enum DecodeError {
 /// A reader reports a variant that it does not know as damage. So a node must not write a new one
 /// to its history while it can still go back to the version before.
 #[derive(Debug, Serialize, Deserialize)]
-enum Kept<'a> {
+enum RecordedUpdate<'a> {
     /// A full snapshot, or a delta to the previous one.
     Snapshot(Cow<'a, Snapshot>),
     Events(Option<Cow<'a, [Event]>>),
@@ -119,7 +119,7 @@ impl std::fmt::Debug for Packer {
 impl Packer {
     /// Encodes a snapshot.
     pub(super) fn snapshot(&mut self, snapshot: &Snapshot) -> Result<Vec<u8>, EncodeError> {
-        self.pack(&Kept::Snapshot(Cow::Borrowed(snapshot)))
+        self.pack(&RecordedUpdate::Snapshot(Cow::Borrowed(snapshot)))
     }
 
     /// Encodes any other message.
@@ -127,7 +127,7 @@ impl Packer {
         self.pack(&plain(told))
     }
 
-    fn pack(&mut self, kept: &Kept<'_>) -> Result<Vec<u8>, EncodeError> {
+    fn pack(&mut self, kept: &RecordedUpdate<'_>) -> Result<Vec<u8>, EncodeError> {
         let failed = |why: io::Error| match why.kind() {
             io::ErrorKind::FileTooLarge => EncodeError::TooLarge,
             _ => EncodeError::Failed(why.to_string()),
@@ -149,7 +149,7 @@ impl Packer {
     }
 }
 
-fn plain(told: &Update) -> Kept<'_> {
+fn plain(told: &Update) -> RecordedUpdate<'_> {
     fn lent<T: Clone>(told: &Result<Arc<T>, String>) -> Result<Cow<'_, T>, Cow<'_, str>> {
         match told {
             Ok(told) => Ok(Cow::Borrowed(&**told)),
@@ -157,32 +157,34 @@ fn plain(told: &Update) -> Kept<'_> {
         }
     }
     match told {
-        Update::Snapshot(snapshot) => Kept::Snapshot(Cow::Borrowed(&**snapshot)),
+        Update::Snapshot(snapshot) => RecordedUpdate::Snapshot(Cow::Borrowed(&**snapshot)),
         Update::Chain { name, chain } => {
-            Kept::Chain { name: Cow::Borrowed(name), chain: lent(chain) }
+            RecordedUpdate::Chain { name: Cow::Borrowed(name), chain: lent(chain) }
         }
-        Update::Events(events) => Kept::Events(events.as_deref().map(Cow::Borrowed)),
-        Update::Groups(groups) => Kept::Groups(lent(groups)),
-        Update::Clients(clients) => Kept::Clients(lent(clients)),
-        Update::Playbooks(runs) => Kept::Playbooks(lent(runs)),
-        Update::Topics(topics) => Kept::Topics(lent(topics)),
-        Update::Topic(name, topic) => Kept::Topic(name.clone(), lent(topic)),
-        Update::Why(object, why) => Kept::Why(object.clone(), lent(why)),
-        Update::Definition(definition) => Kept::Definition(lent(definition)),
-        Update::Settings(settings) => Kept::Settings(lent(settings)),
-        Update::Rejections(rejections) => Kept::Rejections(lent(rejections)),
-        Update::Impact(node, impact) => Kept::Impact(*node, lent(impact)),
-        Update::Timeline(of, timeline) => Kept::Timeline(of.clone(), lent(timeline)),
-        Update::Instances(of, list) => Kept::Instances(of.clone(), lent(list)),
-        Update::Journeys(list) => Kept::Journeys(lent(list)),
-        Update::Followed(record, followed) => Kept::Followed(record.clone(), lent(followed)),
-        Update::Trace(name, trace) => Kept::Trace(name.clone(), lent(trace)),
-        Update::Users(users) => Kept::Users(lent(users)),
+        Update::Events(events) => RecordedUpdate::Events(events.as_deref().map(Cow::Borrowed)),
+        Update::Groups(groups) => RecordedUpdate::Groups(lent(groups)),
+        Update::Clients(clients) => RecordedUpdate::Clients(lent(clients)),
+        Update::Playbooks(runs) => RecordedUpdate::Playbooks(lent(runs)),
+        Update::Topics(topics) => RecordedUpdate::Topics(lent(topics)),
+        Update::Topic(name, topic) => RecordedUpdate::Topic(name.clone(), lent(topic)),
+        Update::Why(object, why) => RecordedUpdate::Why(object.clone(), lent(why)),
+        Update::Definition(definition) => RecordedUpdate::Definition(lent(definition)),
+        Update::Settings(settings) => RecordedUpdate::Settings(lent(settings)),
+        Update::Rejections(rejections) => RecordedUpdate::Rejections(lent(rejections)),
+        Update::Impact(node, impact) => RecordedUpdate::Impact(*node, lent(impact)),
+        Update::Timeline(of, timeline) => RecordedUpdate::Timeline(of.clone(), lent(timeline)),
+        Update::Instances(of, list) => RecordedUpdate::Instances(of.clone(), lent(list)),
+        Update::Journeys(list) => RecordedUpdate::Journeys(lent(list)),
+        Update::Followed(record, followed) => {
+            RecordedUpdate::Followed(record.clone(), lent(followed))
+        }
+        Update::Trace(name, trace) => RecordedUpdate::Trace(name.clone(), lent(trace)),
+        Update::Users(users) => RecordedUpdate::Users(lent(users)),
         Update::Group { name, group } => {
-            Kept::Group { name: Cow::Borrowed(name), group: lent(group) }
+            RecordedUpdate::Group { name: Cow::Borrowed(name), group: lent(group) }
         }
         Update::Lost { why, next_at } => {
-            Kept::Lost { why: Cow::Borrowed(why), next_at_ms: next_at.0 }
+            RecordedUpdate::Lost { why: Cow::Borrowed(why), next_at_ms: next_at.0 }
         }
         Update::Earlier(_)
         | Update::Whoami(_)
@@ -190,7 +192,7 @@ fn plain(told: &Update) -> Kept<'_> {
         | Update::Moment(..)
         | Update::Collected(_)
         | Update::Kept(_)
-        | Update::Ended(_) => Kept::Nothing,
+        | Update::Ended(_) => RecordedUpdate::Nothing,
     }
 }
 
@@ -200,7 +202,7 @@ pub(super) fn told(body: &[u8], known: &mut Option<Arc<Snapshot>>) -> Result<Upd
         told.map(|told| Arc::new(told.into_owned())).map_err(Cow::into_owned)
     }
     Ok(match unpack(body)? {
-        Kept::Snapshot(snapshot) => {
+        RecordedUpdate::Snapshot(snapshot) => {
             let snapshot = snapshot.into_owned();
             let whole = match (&snapshot.since, &known) {
                 (_, Some(known)) => snapshot.onto(known),
@@ -211,33 +213,35 @@ pub(super) fn told(body: &[u8], known: &mut Option<Arc<Snapshot>>) -> Result<Upd
             *known = Some(Arc::clone(&whole));
             Update::Snapshot(whole)
         }
-        Kept::Chain { name, chain } => {
+        RecordedUpdate::Chain { name, chain } => {
             Update::Chain { name: name.into_owned(), chain: owned(chain) }
         }
-        Kept::Events(events) => Update::Events(events.map(Cow::into_owned)),
-        Kept::Groups(groups) => Update::Groups(owned(groups)),
-        Kept::Clients(clients) => Update::Clients(owned(clients)),
-        Kept::Playbooks(runs) => Update::Playbooks(owned(runs)),
-        Kept::Topics(topics) => Update::Topics(owned(topics)),
-        Kept::Topic(name, topic) => Update::Topic(name, owned(topic)),
-        Kept::Why(object, why) => Update::Why(object, owned(why)),
-        Kept::Definition(definition) => Update::Definition(owned(definition)),
-        Kept::Settings(settings) => Update::Settings(owned(settings)),
-        Kept::Rejections(rejections) => Update::Rejections(owned(rejections)),
-        Kept::Impact(node, impact) => Update::Impact(node, owned(impact)),
-        Kept::Timeline(of, timeline) => Update::Timeline(of, owned(timeline)),
-        Kept::Instances(of, list) => Update::Instances(of, owned(list)),
-        Kept::Journeys(list) => Update::Journeys(owned(list)),
-        Kept::Followed(record, followed) => Update::Followed(record, owned(followed)),
-        Kept::Trace(name, trace) => Update::Trace(name, owned(trace)),
-        Kept::Users(users) => Update::Users(owned(users)),
-        Kept::Group { name, group } => {
+        RecordedUpdate::Events(events) => Update::Events(events.map(Cow::into_owned)),
+        RecordedUpdate::Groups(groups) => Update::Groups(owned(groups)),
+        RecordedUpdate::Clients(clients) => Update::Clients(owned(clients)),
+        RecordedUpdate::Playbooks(runs) => Update::Playbooks(owned(runs)),
+        RecordedUpdate::Topics(topics) => Update::Topics(owned(topics)),
+        RecordedUpdate::Topic(name, topic) => Update::Topic(name, owned(topic)),
+        RecordedUpdate::Why(object, why) => Update::Why(object, owned(why)),
+        RecordedUpdate::Definition(definition) => Update::Definition(owned(definition)),
+        RecordedUpdate::Settings(settings) => Update::Settings(owned(settings)),
+        RecordedUpdate::Rejections(rejections) => Update::Rejections(owned(rejections)),
+        RecordedUpdate::Impact(node, impact) => Update::Impact(node, owned(impact)),
+        RecordedUpdate::Timeline(of, timeline) => Update::Timeline(of, owned(timeline)),
+        RecordedUpdate::Instances(of, list) => Update::Instances(of, owned(list)),
+        RecordedUpdate::Journeys(list) => Update::Journeys(owned(list)),
+        RecordedUpdate::Followed(record, followed) => Update::Followed(record, owned(followed)),
+        RecordedUpdate::Trace(name, trace) => Update::Trace(name, owned(trace)),
+        RecordedUpdate::Users(users) => Update::Users(owned(users)),
+        RecordedUpdate::Group { name, group } => {
             Update::Group { name: name.into_owned(), group: owned(group) }
         }
-        Kept::Lost { why, next_at_ms } => {
+        RecordedUpdate::Lost { why, next_at_ms } => {
             Update::Lost { why: why.into_owned(), next_at: UptimeMs(next_at_ms) }
         }
-        Kept::Nothing => return Err(DecodeError::Damaged("the record is empty".to_owned())),
+        RecordedUpdate::Nothing => {
+            return Err(DecodeError::Damaged("the record is empty".to_owned()));
+        }
     })
 }
 
@@ -259,7 +263,7 @@ impl<W: Write> Write for Capped<W> {
     }
 }
 
-fn unpack(body: &[u8]) -> Result<Kept<'static>, DecodeError> {
+fn unpack(body: &[u8]) -> Result<RecordedUpdate<'static>, DecodeError> {
     let damaged = |why: &dyn std::fmt::Display| DecodeError::Damaged(why.to_string());
     let mut decoder =
         zstd::stream::read::Decoder::with_buffer(body).map_err(|why| damaged(&why))?;

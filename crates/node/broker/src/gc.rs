@@ -7,7 +7,8 @@ use std::time::Instant;
 
 use tracing::{debug, warn};
 use walrus_admin_parts::gc::{
-    GcView, HELD_MAX, HeldSegment, Holder, Kept, LEFTOVERS_MAX, Leftover, Purpose, RetentionPause,
+    GcView, HELD_MAX, HeldSegment, Holder, LEFTOVERS_MAX, Leftover, Purpose, RemovedSegments,
+    RetentionPause,
 };
 use walrus_controller::retention::clock::Pause;
 use walrus_metadata::Metadata;
@@ -62,10 +63,10 @@ pub fn pause(broker: &Broker) -> Option<RetentionPause> {
     Some(RetentionPause { clock_ms: wall, expected_ms: expected, for_ms })
 }
 
-fn kept(broker: &Broker) -> Option<Kept> {
+fn kept(broker: &Broker) -> Option<RemovedSegments> {
     let stats = broker.store.retained().ok()?;
     let age = |at: TimestampMs| u64::try_from(broker.clock.now().0.saturating_sub(at.0));
-    Some(Kept {
+    Some(RemovedSegments {
         segments: u64::try_from(stats.segments).unwrap_or(u64::MAX),
         bytes: stats.bytes,
         oldest_ms: stats.oldest.map(|at| age(at).unwrap_or(0)),

@@ -6,14 +6,14 @@ pub use crate::kind::Kind;
 
 /// The result of a check.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Verdict {
+pub struct HistoryCheck {
     /// What the history contains. A rule that nothing exercised is not proven.
     pub seen: Seen,
     /// What a log must not do, by kind. Empty if the history is correct.
     pub anomalies: Vec<Anomaly>,
 }
 
-impl Verdict {
+impl HistoryCheck {
     /// Whether there are no anomalies.
     pub const fn is_clean(&self) -> bool {
         self.anomalies.is_empty()

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use walrus_checker::verdict::{Example, Seen};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Verdict {
+pub struct RunVerdict {
     pub outcome: Outcome,
     /// The reasons if it has not passed, the worst first.
     pub findings: Vec<Finding>,
@@ -23,7 +23,7 @@ pub struct Verdict {
     pub pairs: Vec<Pair>,
 }
 
-impl Verdict {
+impl RunVerdict {
     pub(crate) fn empty(outcome: Outcome) -> Self {
         Self {
             outcome,

@@ -11,7 +11,7 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use walrus_playbook::{latencies::Latencies, run::RunEntry, spec::Playbook, verdict::Verdict};
+use walrus_playbook::{latencies::Latencies, run::RunEntry, spec::Playbook, verdict::RunVerdict};
 use walrus_types::chance::Chance;
 
 /// Faults: kind, description, observed effect, duration, and the pause of all partitions in
@@ -38,7 +38,7 @@ fn main() -> Result<(), Failure> {
     let mut log = BufWriter::new(File::create(folder.join(walrus_report::RUN_LOG))?);
     let faults = run(&mut log, seconds)?;
     log.flush()?;
-    let verdict: Verdict = serde_json::from_value(verdict(seconds, faults))?;
+    let verdict: RunVerdict = serde_json::from_value(verdict(seconds, faults))?;
     fs::write(folder.join(walrus_report::VERDICT), serde_json::to_vec(&verdict)?)?;
     let begin = Instant::now();
     let report = walrus_report::write(folder)?;

@@ -7,7 +7,7 @@ use serde::Serialize;
 use walrus_playbook::{
     run::How,
     spec::Playbook,
-    verdict::{Outcome, Verdict},
+    verdict::{Outcome, RunVerdict},
 };
 use walrus_types::{NodeId, TimestampMs, time::Utc};
 
@@ -49,7 +49,7 @@ pub struct Report {
     pub nodes: BTreeMap<NodeId, String>,
     /// The command line that repeats the run.
     pub again: Option<String>,
-    pub verdict: Option<Verdict>,
+    pub verdict: Option<RunVerdict>,
     /// Totals of all workloads.
     pub totals: Totals,
     pub workloads: Vec<Workload>,
@@ -95,7 +95,7 @@ impl Report {
     pub(crate) fn new(
         run: Run,
         log: Lines,
-        verdict: Option<Verdict>,
+        verdict: Option<RunVerdict>,
         playbook: Option<Playbook>,
     ) -> Self {
         let begun = run.begun;
@@ -176,7 +176,7 @@ impl Totals {
     }
 }
 
-fn headline(verdict: Option<&Verdict>) -> String {
+fn headline(verdict: Option<&RunVerdict>) -> String {
     let Some(verdict) = verdict else {
         return "The run was not judged: its directory has no verdict".to_owned();
     };

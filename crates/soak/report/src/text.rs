@@ -1,7 +1,7 @@
 //! The report as text: the verdict, why, figures, faults, and the command that repeats the run.
 
 use walrus_admin_api::{printable, printable_lines};
-use walrus_playbook::verdict::{Finding, Outcome, Pair, Verdict};
+use walrus_playbook::verdict::{Finding, Outcome, Pair, RunVerdict};
 
 use crate::{
     faults::{Fault, Kind},
@@ -110,7 +110,7 @@ fn found(page: &mut Page, finding: &Finding) {
 }
 
 /// The table of features and events. Its columns have numbers, so that it fits a terminal.
-fn pairs(page: &mut Page, verdict: &Verdict) {
+fn pairs(page: &mut Page, verdict: &RunVerdict) {
     let Some(events) = verdict.pair_rows().next() else { return };
     let has_excluded = verdict.pairs.iter().any(|pair| pair.excluded);
     let excluded = if has_excluded { ", x never meets" } else { "" };
@@ -134,7 +134,7 @@ fn pairs(page: &mut Page, verdict: &Verdict) {
 }
 
 /// The rounds that have not passed, and the playbook of the first one that has failed.
-fn rounds(page: &mut Page, verdict: &Verdict) {
+fn rounds(page: &mut Page, verdict: &RunVerdict) {
     if verdict.rounds.is_empty() {
         return;
     }

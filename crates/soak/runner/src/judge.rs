@@ -9,9 +9,9 @@ use std::{
 use walrus_checker::{
     check::{Limits, check},
     files,
-    verdict::Verdict as Checked,
+    verdict::HistoryCheck,
 };
-use walrus_playbook::{judge, run::RunEntry, spec::Playbook, verdict::Verdict};
+use walrus_playbook::{judge, run::RunEntry, spec::Playbook, verdict::RunVerdict};
 use walrus_report::{RUN_LOG, VERDICT, Written};
 
 use crate::error::{Error, Kind};
@@ -20,7 +20,7 @@ use crate::error::{Error, Kind};
 ///
 /// # Errors
 /// A file cannot be read. If only the histories cannot be checked, the verdict says so.
-pub fn judge(report: &Path) -> Result<Verdict, Error> {
+pub fn judge(report: &Path) -> Result<RunVerdict, Error> {
     let path = report.join("playbook.json");
     let failed = |why: String| Error::failed(format!("cannot read {}", path.display()), why);
     let playbook = fs::read(&path).map_err(|why| failed(why.to_string()))?;
@@ -60,7 +60,7 @@ pub fn report(folder: &Path) -> Result<Written, Error> {
 }
 
 /// Checks the clients' histories.
-fn histories(report: &Path) -> Result<Checked, String> {
+fn histories(report: &Path) -> Result<HistoryCheck, String> {
     let mut inputs = Vec::new();
     for path in files::find(&report.join("history")).map_err(|why| why.to_string())? {
         let name = path.display().to_string();

@@ -11,7 +11,7 @@ use walrus_admin_api::playbook::{
 use walrus_admin_client::{Client, actor};
 use walrus_playbook::{
     run::Begun,
-    verdict::{Outcome, Verdict as Judged},
+    verdict::{Outcome, RunVerdict},
 };
 use walrus_types::TimestampMs;
 
@@ -82,7 +82,7 @@ impl Reporter {
     }
 
     /// Reports the end of the run.
-    pub async fn end(mut self, state: RunState, verdict: Option<&Judged>) {
+    pub async fn end(mut self, state: RunState, verdict: Option<&RunVerdict>) {
         let mut run = self.now(state);
         run.left_ms = None;
         run.ended_at_ms = Some(self.at(self.log.now()));

@@ -17,7 +17,7 @@ use walrus_admin_client::Client;
 use walrus_playbook::{
     run::{Begun, How, RunEntry},
     spec::Playbook,
-    verdict::{Outcome, Verdict},
+    verdict::{Outcome, RunVerdict},
 };
 
 use crate::{
@@ -58,7 +58,7 @@ pub struct Options {
 
 #[derive(Debug)]
 pub struct Done {
-    pub verdict: Verdict,
+    pub verdict: RunVerdict,
     /// The report as text.
     pub page: String,
     pub was_stopped: bool,
@@ -203,7 +203,7 @@ async fn prepare(options: Options, stop: watch::Sender<bool>) -> Result<Ready, E
 }
 
 /// Makes the verdict on the run in this directory, and its report as text.
-async fn judged(folder: PathBuf) -> Result<(Verdict, String), Error> {
+async fn judged(folder: PathBuf) -> Result<(RunVerdict, String), Error> {
     let written = tokio::task::spawn_blocking(move || -> Result<_, Error> {
         let verdict = judge(&folder)?;
         write_json(&folder.join(walrus_report::VERDICT), &verdict)?;
@@ -215,7 +215,7 @@ async fn judged(folder: PathBuf) -> Result<(Verdict, String), Error> {
 }
 
 /// Stops local nodes. Deletes data and topics of the run, unless it failed.
-async fn clear(run: Arc<Run>, verdict: &Verdict, view: View) -> Result<(), Error> {
+async fn clear(run: Arc<Run>, verdict: &RunVerdict, view: View) -> Result<(), Error> {
     let is_local = run.cluster.place.is_some();
     let login = login::of(run.cluster.admin.as_ref());
     // All actions have ended, so this is the only reference. Dropping it ends the nodes.

@@ -5,7 +5,7 @@ use std::cell::{Cell, RefCell};
 use walrus_checker::{
     check::{Checker, Limits},
     entry::Entry,
-    verdict::{Example, Seen, Verdict},
+    verdict::{Example, HistoryCheck, Seen},
 };
 
 use crate::outcome::{Failure, Rule};
@@ -48,7 +48,7 @@ impl History {
 }
 
 /// The checker's verdict on a history.
-pub(crate) fn check(entries: impl IntoIterator<Item = Entry>) -> Result<Verdict, Failure> {
+pub(crate) fn check(entries: impl IntoIterator<Item = Entry>) -> Result<HistoryCheck, Failure> {
     let unusable = |why| Rule::History.broken(format!("the history is not valid: {why}"));
     // With less memory the checker would sort in real files, which a simulated thread must not use.
     let mut checker = Checker::new(&Limits { memory_bytes: usize::MAX, ..Limits::default() });
@@ -59,7 +59,7 @@ pub(crate) fn check(entries: impl IntoIterator<Item = Entry>) -> Result<Verdict,
 }
 
 /// A line for each kind of anomaly, and one for each example, which begins with its `place`.
-pub(crate) fn describe(verdict: &Verdict, place: impl Fn(&Example) -> String) -> String {
+pub(crate) fn describe(verdict: &HistoryCheck, place: impl Fn(&Example) -> String) -> String {
     let mut lines = Vec::new();
     for anomaly in &verdict.anomalies {
         lines.push(format!("{}: {}", anomaly.kind.words(), anomaly.count));

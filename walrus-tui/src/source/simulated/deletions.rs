@@ -2,8 +2,8 @@
 //! another has a failed removal.
 
 use walrus_admin_api::gc::{
-    DueSegment, GcView, HeldSegment, Holder, Kept, Leftover, NEXT_MAX, NextSegment, Purpose,
-    RetentionLook,
+    DueSegment, GcView, HeldSegment, Holder, Leftover, NEXT_MAX, NextSegment, Purpose,
+    RemovedSegments, RetentionLook,
 };
 use walrus_types::{Epoch, Offset, TimestampMs};
 
@@ -38,7 +38,7 @@ impl Simulated {
             pause: None,
             compaction: None,
             wal_files: None,
-            kept: Some(Kept {
+            kept: Some(RemovedSegments {
                 segments: freed_segments / 4,
                 bytes: freed_segments / 4 * 61 * MIB,
                 oldest_ms: Some(self.now_ms - self.nodes[at].began_ms),

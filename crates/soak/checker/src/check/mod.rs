@@ -44,7 +44,7 @@ use self::{
 };
 use crate::{
     entry::Entry,
-    verdict::{Seen, Verdict},
+    verdict::{HistoryCheck, Seen},
 };
 
 /// A longer line is not an entry.
@@ -76,7 +76,7 @@ impl Default for Limits {
 pub fn check<R: BufRead>(
     inputs: impl IntoIterator<Item = (String, R)>,
     limits: &Limits,
-) -> Result<Verdict, Error> {
+) -> Result<HistoryCheck, Error> {
     let mut checker = Checker::new(limits);
     for (name, input) in inputs {
         checker.read(&name, input)?;
@@ -168,14 +168,14 @@ impl Checker {
     ///
     /// # Errors
     /// The temporary directory cannot be used.
-    pub fn finish(self) -> Result<Verdict, Error> {
+    pub fn finish(self) -> Result<HistoryCheck, Error> {
         let Self { limits, intake } = self;
         let failed = |why| Error::Folder { folder: limits.folder.clone(), why };
         judge(intake, &limits).map_err(failed)
     }
 }
 
-fn judge(intake: Intake, limits: &Limits) -> io::Result<Verdict> {
+fn judge(intake: Intake, limits: &Limits) -> io::Result<HistoryCheck> {
     let Intake {
         mut clients,
         mut partitions,
@@ -219,5 +219,5 @@ fn judge(intake: Intake, limits: &Limits) -> io::Result<Verdict> {
     schemas.judge(&clients, &cuts, &mut seen, &mut tally);
     clients.report(&mut tally);
     seen.partitions = u64::try_from(partitions.written()).unwrap_or(u64::MAX);
-    Ok(Verdict { seen, anomalies: tally.finish() })
+    Ok(HistoryCheck { seen, anomalies: tally.finish() })
 }

@@ -137,7 +137,7 @@ fn limits() -> Limits {
     Limits { memory_bytes: 600, ..Limits::default() }
 }
 
-fn judged(entries: &[Entry], limits: &Limits) -> Verdict {
+fn judged(entries: &[Entry], limits: &Limits) -> HistoryCheck {
     let mut checker = Checker::new(limits);
     for entry in entries {
         checker.push(entry.clone()).unwrap();

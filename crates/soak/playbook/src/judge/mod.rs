@@ -9,13 +9,13 @@ mod tests;
 
 use std::borrow::Borrow;
 
-use walrus_checker::verdict::{Anomaly, Kind, Seen, Verdict as Checked};
+use walrus_checker::verdict::{Anomaly, HistoryCheck, Kind, Seen};
 
 use self::story::{Done, Story};
 use crate::{
     run::{How, RunEntry},
     spec::{Does, Fault, Local, Playbook, Target},
-    verdict::{Finding, Invariant, Outcome, Unit, Verdict},
+    verdict::{Finding, Invariant, Outcome, RunVerdict, Unit},
 };
 
 /// Judges a run by its log and by the checked history of its clients. `history` is an error if the
@@ -23,8 +23,8 @@ use crate::{
 pub fn judge(
     playbook: &Playbook,
     log: impl IntoIterator<Item: Borrow<RunEntry>>,
-    history: Result<&Checked, String>,
-) -> Verdict {
+    history: Result<&HistoryCheck, String>,
+) -> RunVerdict {
     let story = Story::read(log);
     let (history, why) = match history {
         Ok(history) => (Some(history), None),
@@ -69,7 +69,7 @@ pub fn judge(
     // Failures come before missing proofs. The sort is stable.
     findings.sort_by_key(|finding| std::cmp::Reverse(finding.outcome));
     let outcome = findings.first().map_or(Outcome::Pass, |finding| finding.outcome);
-    Verdict { findings, invariants, budgets, seen, ..Verdict::empty(outcome) }
+    RunVerdict { findings, invariants, budgets, seen, ..RunVerdict::empty(outcome) }
 }
 
 pub(crate) fn not_proven(code: &str, what: String, next: &str) -> Finding {

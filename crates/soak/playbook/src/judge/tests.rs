@@ -62,7 +62,7 @@ fn log() -> Vec<RunEntry> {
     ]
 }
 
-fn history() -> Checked {
+fn history() -> HistoryCheck {
     let seen = Seen {
         acked: 1_000,
         read: 1_000,
@@ -72,7 +72,7 @@ fn history() -> Checked {
         bounds: 2,
         ..Seen::default()
     };
-    Checked { seen, anomalies: Vec::new() }
+    HistoryCheck { seen, anomalies: Vec::new() }
 }
 
 fn anomalies(kind: Kind) -> Vec<Anomaly> {
@@ -82,7 +82,7 @@ fn anomalies(kind: Kind) -> Vec<Anomaly> {
     vec![Anomaly { kind, count: 3, examples: vec![example] }]
 }
 
-type Change = fn(&mut Playbook, &mut Vec<RunEntry>, &mut Checked);
+type Change = fn(&mut Playbook, &mut Vec<RunEntry>, &mut HistoryCheck);
 
 #[test]
 fn a_run_passes_only_if_everything_held_and_was_exercised() {
@@ -169,7 +169,7 @@ fn consumers_that_resolve_no_schema_id_prove_nothing_about_them() {
         (1, Vec::new(), Outcome::Pass),
         (1, anomalies(Kind::WrongSchema), Outcome::Fail),
     ] {
-        let mut history = Checked { anomalies, ..history() };
+        let mut history = HistoryCheck { anomalies, ..history() };
         history.seen.schemas_resolved = resolved;
         assert_eq!(judge(&playbook, log(), Ok(&history)).outcome, expected);
     }
@@ -177,7 +177,7 @@ fn consumers_that_resolve_no_schema_id_prove_nothing_about_them() {
 
 #[test]
 fn a_finding_says_what_where_when_and_what_was_done_meanwhile() {
-    let history = Checked { anomalies: anomalies(Kind::Lost), ..history() };
+    let history = HistoryCheck { anomalies: anomalies(Kind::Lost), ..history() };
     let mut playbook = playbook();
     playbook.expect.longest_pause = Some(std::time::Duration::from_millis(500));
     let verdict = judge(&playbook, log(), Ok(&history));

@@ -4,7 +4,7 @@ use super::{Round, Rounds, coverage::Coverage};
 use crate::{
     judge::not_proven,
     run::{How, RunEntry},
-    verdict::{Budget, Finding, Invariant, Outcome, Pair, RoundVerdict, Unit, Verdict},
+    verdict::{Budget, Finding, Invariant, Outcome, Pair, RoundVerdict, RunVerdict, Unit},
 };
 
 /// Pairs that a finding names.
@@ -12,7 +12,7 @@ const NAMED_MAX: usize = 6;
 
 /// The verdict on all rounds so far.
 #[derive(Debug)]
-pub struct Proof(Verdict);
+pub struct Proof(RunVerdict);
 
 impl Proof {
     #[must_use]
@@ -28,7 +28,7 @@ impl Proof {
                 });
             }
         }
-        Self(Verdict { pairs, ..Verdict::empty(Outcome::Pass) })
+        Self(RunVerdict { pairs, ..RunVerdict::empty(Outcome::Pass) })
     }
 
     /// Adds a round with its run log. `folder` has its report, and `playbook` is its text. Returns
@@ -36,7 +36,7 @@ impl Proof {
     pub fn add<'r>(
         &mut self,
         round: &Round<'r>,
-        verdict: &Verdict,
+        verdict: &RunVerdict,
         log: &[RunEntry],
         (folder, playbook): (String, String),
     ) -> Vec<(&'r str, &'r str)> {
@@ -60,7 +60,7 @@ impl Proof {
     }
 
     /// Adds the findings, counts, invariants and budgets of the round with this number.
-    fn merge(&mut self, number: u32, verdict: &Verdict) {
+    fn merge(&mut self, number: u32, verdict: &RunVerdict) {
         let all = &mut self.0;
         for finding in &verdict.findings {
             let what = format!("round {number}: {}", finding.what);
@@ -90,7 +90,7 @@ impl Proof {
 
     /// The verdict on a run that has ended like this; `None`: it continues.
     #[must_use]
-    pub fn verdict(&self, how: Option<&How>) -> Verdict {
+    pub fn verdict(&self, how: Option<&How>) -> RunVerdict {
         let mut verdict = self.0.clone();
         verdict.findings.extend(early_end(how, verdict.rounds.len()));
         verdict.findings.extend(missing_pairs(&verdict.pairs));

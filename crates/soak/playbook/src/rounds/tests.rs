@@ -6,7 +6,7 @@ use crate::{
     requires::Bucket,
     run::{How, RunEntry, Sample},
     spec::{Does, Playbook, Target},
-    verdict::{Outcome, Verdict},
+    verdict::{Outcome, RunVerdict},
 };
 
 const SMALL: &str = "\
@@ -165,7 +165,7 @@ fn a_run_goes_on_while_pairs_are_missing_unless_a_round_has_failed() {
         ("read compacted kill began took after read", Outcome::Fail, false),
     ] {
         let mut proof = Proof::new(&rounds);
-        proof.add(&round, &Verdict::empty(outcome), &log(words), Default::default());
+        proof.add(&round, &RunVerdict::empty(outcome), &log(words), Default::default());
         assert_eq!(proof.needs_more(), expected, "{words}, {outcome:?}");
     }
 }
@@ -219,7 +219,7 @@ fn a_pair_is_reached_only_if_its_event_took_effect_and_its_feature_was_seen_arou
         ("read compacted kill began took after read next compacted", Outcome::NotProven),
     ] {
         let mut proof = Proof::new(&rounds);
-        proof.add(&round, &Verdict::empty(Outcome::Pass), &log(words), Default::default());
+        proof.add(&round, &RunVerdict::empty(Outcome::Pass), &log(words), Default::default());
         let verdict = proof.verdict(Some(&How::Finished));
         assert_eq!(verdict.outcome, expected, "{words}");
         assert_eq!(verdict.pairs[0].reached, u32::from(expected == Outcome::Pass), "{words}");

@@ -6,7 +6,7 @@ use super::application::Application;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) struct Plan {
+pub(crate) struct LinkPlan {
     /// The size of the second cluster.
     pub(crate) nodes: u8,
     pub(crate) story: Story,

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 pub(crate) use walrus_scenes::Harm;
 
-use super::{damage::DamagePlan, links::Plan};
+use super::{damage::DamagePlan, links::LinkPlan};
 
 /// The first five play on the cluster of the scenario. The others have a cluster of their own.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -90,7 +90,7 @@ pub(crate) enum Scene {
     },
     /// A link joins the cluster of the scenario and a second one.
     Link {
-        link: Plan,
+        link: LinkPlan,
     },
 }
 

@@ -27,7 +27,7 @@ pub(super) fn protect(
     let is_alone = !has_others;
     let found = match listeners.protected_between_nodes.first() {
         Some((name, protocol)) => {
-            secret_of(translation, pending, listeners, (name, *protocol), is_alone)
+            secret_of(translation, pending, listeners, name, *protocol, is_alone)
         }
         None => open(translation, listeners, is_alone),
     };
@@ -73,7 +73,8 @@ fn secret_of(
     translation: &mut Translation,
     pending: &mut Pending,
     listeners: &Listeners,
-    (name, protocol): (&str, Protocol),
+    name: &str,
+    protocol: Protocol,
     is_alone: bool,
 ) -> Result<Peers, Obstacle> {
     let is_of_controllers = listeners.controller_names.iter().any(|other| other == name);

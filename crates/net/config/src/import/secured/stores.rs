@@ -93,7 +93,7 @@ pub(super) fn of_nodes(
 }
 
 /// Where a store, or a part of it, is.
-enum Place {
+enum StoreLocation {
     Inline(Entry),
     /// A file, after the setting that names it.
     File(String, PathBuf),
@@ -151,11 +151,11 @@ impl Finder<'_> {
                 bytes.push(b'\n');
             }
             match place {
-                Place::Inline(entry) => {
+                StoreLocation::Inline(entry) => {
                     bytes.extend(entry.value.bytes());
                     labels.push(entry.label);
                 }
-                Place::File(label, path) => {
+                StoreLocation::File(label, path) => {
                     bytes.extend(read(self.translation, &label, &path)?);
                     labels.push(path.display().to_string());
                 }
@@ -170,11 +170,11 @@ impl Finder<'_> {
         })
     }
 
-    fn places(&mut self, kind: &str) -> Vec<Place> {
+    fn places(&mut self, kind: &str) -> Vec<StoreLocation> {
         let parts: &[&str] =
             if kind == "keystore" { &["key", "certificate.chain"] } else { &["certificates"] };
         let location = format!("ssl.{kind}.location");
-        let file = |entry: Entry| Place::File(entry.label, entry.value.into());
+        let file = |entry: Entry| StoreLocation::File(entry.label, entry.value.into());
         let has_inline = |finder: &mut Self| {
             let name = format!("ssl.{kind}.{}", parts[0]);
             finder.settings.only_of_listener(finder.listener, &name).is_some()
@@ -185,12 +185,12 @@ impl Finder<'_> {
             return vec![file(own)];
         }
         let inline = parts.iter().filter_map(|part| self.get(&format!("ssl.{kind}.{part}")));
-        let inline: Vec<Place> = inline.map(Place::Inline).collect();
+        let inline: Vec<StoreLocation> = inline.map(StoreLocation::Inline).collect();
         if !inline.is_empty() {
             return inline;
         }
         match self.of_broker(&location, &format!("ssl.{kind}.filename")) {
-            Some(Place::Inline(location)) => vec![file(location)],
+            Some(StoreLocation::Inline(location)) => vec![file(location)],
             Some(in_secrets_dir) => vec![in_secrets_dir],
             None if self.settings.is_bitnami => self.of_bitnami(kind),
             None => Vec::new(),
@@ -198,11 +198,12 @@ impl Finder<'_> {
     }
 
     /// Kafka's setting `name`, or the file that the variable `of_image` names instead.
-    fn of_broker(&mut self, name: &str, of_image: &str) -> Option<Place> {
-        let in_secrets_dir =
-            |entry: Entry| Place::File(entry.label, Path::new(SECRETS_DIR).join(entry.value));
+    fn of_broker(&mut self, name: &str, of_image: &str) -> Option<StoreLocation> {
+        let in_secrets_dir = |entry: Entry| {
+            StoreLocation::File(entry.label, Path::new(SECRETS_DIR).join(entry.value))
+        };
         let of_image = self.settings.get(of_image).map(in_secrets_dir);
-        let of_kafka = self.settings.get(name).map(Place::Inline);
+        let of_kafka = self.settings.get(name).map(StoreLocation::Inline);
         if self.settings.prefers_secrets_dir {
             of_image.or(of_kafka)
         } else {
@@ -210,13 +211,13 @@ impl Finder<'_> {
         }
     }
 
-    fn of_bitnami(&mut self, kind: &str) -> Vec<Place> {
+    fn of_bitnami(&mut self, kind: &str) -> Vec<StoreLocation> {
         let format = self.settings.get("tls.type");
         let is_pem = format.is_some_and(|entry| entry.value.eq_ignore_ascii_case("PEM"));
         if kind == "truststore"
             && let Some(entry) = self.settings.get("tls.truststore.file")
         {
-            return vec![Place::File(entry.label, entry.value.into())];
+            return vec![StoreLocation::File(entry.label, entry.value.into())];
         }
         let endings: &[&str] = match (is_pem, kind) {
             (true, "keystore") => &["key", "pem"],
@@ -225,7 +226,7 @@ impl Finder<'_> {
         };
         let paths =
             endings.iter().filter_map(|end| bitnami_file(&format!("certs/kafka.{kind}.{end}")));
-        paths.map(|path| Place::File(format!("Bitnami's {kind}"), path)).collect()
+        paths.map(|path| StoreLocation::File(format!("Bitnami's {kind}"), path)).collect()
     }
 
     /// `kind` is `keystore`, `truststore` or `key`.
@@ -235,8 +236,8 @@ impl Finder<'_> {
             return Some(own.value);
         }
         match self.of_broker(&name, &format!("ssl.{kind}.credentials")) {
-            Some(Place::Inline(entry)) => Some(entry.value),
-            Some(Place::File(label, path)) => read_text(self.translation, &label, &path),
+            Some(StoreLocation::Inline(entry)) => Some(entry.value),
+            Some(StoreLocation::File(label, path)) => read_text(self.translation, &label, &path),
             None => Some(self.settings.of_bitnami(self.translation, "certificate.password")?.value),
         }
     }

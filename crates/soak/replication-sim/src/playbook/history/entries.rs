@@ -3,7 +3,7 @@
 use walrus_checker::{
     check::{Checker, Limits},
     entry::{Entry, Promise, Span},
-    verdict::Verdict,
+    verdict::HistoryCheck,
 };
 use walrus_types::batch::BatchHeader;
 
@@ -87,7 +87,7 @@ impl History {
         }
     }
 
-    pub(crate) fn verdict(self) -> Verdict {
+    pub(crate) fn verdict(self) -> HistoryCheck {
         self.checker.finish().expect("the temporary directory can be written")
     }
 }

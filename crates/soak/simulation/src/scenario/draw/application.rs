@@ -8,7 +8,7 @@ use super::{dice::Dice, links::trouble};
 use crate::scenario::{
     Action, Event, Scenario,
     application::{Application, Chore, Disaster, Outage, REGISTRY_PORT, Standby, Step},
-    links::{Plan, Side, Story},
+    links::{LinkPlan, Side, Story},
     scenes::Scene,
 };
 
@@ -31,7 +31,7 @@ pub(super) fn add_to(scenario: &mut Scenario) {
     let nodes = dice.pick(&[1, 3]);
     let story = Story::Application(application(dice));
     let troubles = (0..dice.random.below(8)).map(|_| trouble(dice)).collect();
-    let scene = Scene::Link { link: Plan { nodes, story, troubles } };
+    let scene = Scene::Link { link: LinkPlan { nodes, story, troubles } };
 
     let mut extended = scenario.clone();
     extended.events.push(Event { at_ms: 0, trigger: None, action: Action::Scene(scene) });

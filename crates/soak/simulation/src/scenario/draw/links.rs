@@ -5,11 +5,11 @@ use walrus_types::chance::Chance;
 use super::dice::Dice;
 use crate::scenario::{
     Scenario,
-    links::{Harm, Journey, Plan, Side, Story, Trip, Trouble},
+    links::{Harm, Journey, LinkPlan, Side, Story, Trip, Trouble},
 };
 
 /// About one scenario in six has the scene.
-pub(super) fn draw(random: &mut Chance, scenario: &Scenario) -> Option<Plan> {
+pub(super) fn draw(random: &mut Chance, scenario: &Scenario) -> Option<LinkPlan> {
     if !random.one_in(6) {
         return None;
     }
@@ -22,7 +22,7 @@ pub(super) fn draw(random: &mut Chance, scenario: &Scenario) -> Option<Plan> {
         Story::Journey(journey(dice))
     };
     let troubles = (0..dice.random.below(6)).map(|_| trouble(dice)).collect();
-    Some(Plan { nodes, story, troubles })
+    Some(LinkPlan { nodes, story, troubles })
 }
 
 fn journey(dice: &mut Dice<'_>) -> Journey {
@@ -59,9 +59,9 @@ mod tests {
     fn about_one_seed_in_six_has_a_plan_that_reads_back_from_yaml() {
         let scenario = Scenario::of_seed(1);
         let mut random = Chance::seeded(1);
-        let plans: Vec<Plan> = (0..600).filter_map(|_| draw(&mut random, &scenario)).collect();
+        let plans: Vec<LinkPlan> = (0..600).filter_map(|_| draw(&mut random, &scenario)).collect();
         assert!((60..140).contains(&plans.len()), "{} plans", plans.len());
         let yaml = serde_yaml::to_string(&plans).unwrap();
-        assert_eq!(serde_yaml::from_str::<Vec<Plan>>(&yaml).unwrap(), plans, "{yaml}");
+        assert_eq!(serde_yaml::from_str::<Vec<LinkPlan>>(&yaml).unwrap(), plans, "{yaml}");
     }
 }

@@ -28,11 +28,11 @@ use crate::{
     run::Run,
     scenario::{
         ClusterPlan,
-        links::{Plan, Story},
+        links::{LinkPlan, Story},
     },
 };
 
-impl Plan {
+impl LinkPlan {
     pub(crate) async fn play(&self, run: &Rc<Run>) -> Result<(), Failure> {
         let like_main = run.cluster.plan.clone();
         let plan = ClusterPlan { nodes: self.nodes, racks: Vec::new(), bucket: false, ..like_main };
