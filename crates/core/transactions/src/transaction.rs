@@ -164,10 +164,14 @@ impl Transaction {
     }
 
     /// The state of an id whose later records may be lost. Its producer cannot commit any more,
-    /// because the coordinator may not know all partitions of its transaction.
+    /// because the coordinator may not know all partitions of its transaction. A decided commit is
+    /// not continued either: its markers could end a later transaction of the same producer.
     pub(crate) fn retired(mut self) -> Self {
         self.history.retire();
-        if self.state == State::Ongoing { self.fenced(None) } else { self }
+        match self.state {
+            State::Ongoing | State::Prepare(Ending::Commit) => self.fenced(None),
+            State::Empty | State::Prepare(Ending::Abort) | State::Complete(_) => self,
+        }
     }
 
     /// Aborts the open transaction and takes its epoch from the producer.

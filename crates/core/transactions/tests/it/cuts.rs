@@ -93,8 +93,9 @@ impl World {
         result
     }
 
-    /// Another node loads the coordinator's log, which was cut after `before_cut` records.
-    fn load(&mut self, before_cut: usize) {
+    /// Another node loads the coordinator's log, which was cut after `before_cut` records. Returns the
+    /// markers that it writes again.
+    fn load(&mut self, before_cut: usize) -> Vec<Ending> {
         let mut loader = Loader::default();
         for (number, record) in self.records.iter().cloned().enumerate() {
             if number < before_cut {
@@ -103,8 +104,16 @@ impl World {
                 loader.replay(record);
             }
         }
-        self.coordinator = loader.finish(1_000, None, AT, &mut Vec::new());
+        let mut out = Vec::new();
+        self.coordinator = loader.finish(1_000, None, AT, &mut out);
         self.coordinator.set_logs(Box::new(self.cuts.clone()));
+        let mut endings = Vec::new();
+        for effect in out {
+            if let Effect::WriteMarkers(markers) = effect {
+                endings.push(markers.ending);
+            }
+        }
+        endings
     }
 
     fn init(&mut self) {
@@ -288,7 +297,8 @@ fn after_a_cut_of_its_own_log_a_coordinator_commits_nothing_that_it_may_not_know
         world.whole(Ending::Commit);
         let third = world.begin().unwrap();
         world.records.truncate(before_cut);
-        world.load(before_cut);
+        // Such a marker would end the third transaction.
+        assert!(!world.load(before_cut).contains(&Ending::Commit), "{kept}");
         assert_eq!(world.verdict(first), TransactionOutcome::Decided(Ending::Commit), "{kept}");
         assert_eq!(world.verdict(third), TransactionOutcome::Unknown, "{kept}");
         world.write_marker();
