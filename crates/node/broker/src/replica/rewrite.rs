@@ -14,7 +14,7 @@ use bytes::Bytes;
 use tracing::info;
 use walrus_metadata::{Chain, Gap, Sealed};
 use walrus_storage::{
-    segment::{CHUNK_BYTES_MAX, ReadError, Segment},
+    segment::{CHUNK_BYTES_MAX, DamagedPart, ReadError, Segment},
     store::{QuarantineNote, QuarantineReason},
 };
 use walrus_types::{Offset, SegmentId, planted};
@@ -61,14 +61,43 @@ impl Replicas {
         matches!(blocking(move || replicas.rewritten(id)).await, Ok(Ok(Some(_))))
     }
 
-    /// Takes the first two steps if the file has something else in the place of a gap. The caller
-    /// holds the lock for replacing files.
+    /// Begins to write a file again if all its `damaged` parts are batches of gaps, and returns whether
+    /// it has. They need no other copy, because the metadata gives their bytes.
+    pub(super) async fn replace_damaged_gaps(
+        self: &Arc<Self>,
+        id: SegmentId,
+        sealed: &Sealed,
+        damaged: &[DamagedPart],
+    ) -> Result<bool, PeerError> {
+        let Some(chain) = self.chain(id.partition) else { return Ok(false) };
+        let gaps = chain.gaps_of(id.into());
+        for part in damaged {
+            // Gaps do not overlap, but a part can reach over adjacent ones.
+            let offsets = part.from.offset..part.to.offset;
+            let mut in_gaps = 0;
+            for gap in gaps.iter().filter(|gap| gap.from < offsets.end && offsets.start < gap.to) {
+                in_gaps += gap.to.min(offsets.end).since(gap.from.max(offsets.start));
+            }
+            if in_gaps == 0 || in_gaps < offsets.end.since(offsets.start) {
+                return Ok(false);
+            }
+        }
+        let _alone = self.replacing.lock().await;
+        let is_set_aside = self.set_aside_for_gaps(id, &chain, sealed).await?;
+        if is_set_aside {
+            self.complete_soon(id);
+        }
+        Ok(is_set_aside)
+    }
+
+    /// Takes the first two steps if the file has something else in the place of a gap, and returns
+    /// whether it had. The caller holds the lock for replacing files.
     pub(super) async fn set_aside_for_gaps(
         self: &Arc<Self>,
         id: SegmentId,
         chain: &Arc<Chain>,
         sealed: &Sealed,
-    ) -> Result<(), PeerError> {
+    ) -> Result<bool, PeerError> {
         let segment = self.store.segment(id);
         let mut gaps = chain.gaps_of(id.into()).to_vec();
         gaps.sort_by_key(|gap| gap.from);
@@ -84,7 +113,7 @@ impl Replicas {
         let expected = gaps.clone();
         let differs = blocking(move || differs(&file, records_end, &expected));
         if !differs.await?.map_err(read_failure)? {
-            return Ok(());
+            return Ok(false);
         }
         self.write_copy(&segment, &gaps, sealed.end).await?;
         let loses_intact_records = blocking(move || {
@@ -93,7 +122,7 @@ impl Replicas {
         let note = if loses_intact_records.await? { GIVEN_UP } else { DAMAGED };
         self.quarantine_damaged(id, note).await?;
         info!(segment = %id, "the damaged file is in the quarantine; its intact batches are written again");
-        Ok(())
+        Ok(true)
     }
 
     /// Moves a whole file to the quarantine. The caller holds the lock for replacing files.

@@ -225,6 +225,9 @@ impl Replicas {
             self.copy_again(id).await?;
             return Ok(Scrubbed::Truncated { end: id.base });
         }
+        if self.replace_damaged_gaps(id, sealed, &left.parts).await? {
+            return Ok(Scrubbed::Truncated { end: id.base });
+        }
         self.note_unhealed(id, left);
         Ok(Scrubbed::Damaged { offsets, why: why_unhealed(&refusals) })
     }
