@@ -5,6 +5,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    ffi::OsStr,
     ops::Range,
     path::{Path, PathBuf},
     time::Duration,
@@ -111,7 +112,8 @@ impl Model {
             self.void.extend(in_bucket.map(|found| found.place.clone()));
         }
         let after = self.with_copies(&blow.after, blow.metadata);
-        let doomed: Vec<_> = before.difference(&after).copied().collect();
+        let mut doomed: BTreeSet<_> = before.difference(&after).copied().collect();
+        doomed.extend(markers_left_in_other_partitions(blow));
         let offsets: Vec<_> = doomed.iter().map(|mark| mark.offset).collect();
         tracing::info!(node = %blow.node, ?offsets, "these offsets have no intact copy any more");
         for mark in &doomed {
@@ -262,8 +264,7 @@ fn is_among(marks: &BTreeSet<Mark>, record: &Written) -> bool {
 fn partitions_of(mark: &Mark, blow: &Blow<'_>) -> Vec<Option<i32>> {
     let mut files = Vec::new();
     for Found { place, marks } in &blow.before {
-        let is_segment = place.node.is_some() && !place.is_in_log() && !place.is_in_quarantine();
-        if is_segment && marks.contains(mark) {
+        if partition_directory(place).is_some() && marks.contains(mark) {
             files.push(&place.path);
         }
     }
@@ -277,6 +278,33 @@ fn partitions_of(mark: &Mark, blow: &Blow<'_>) -> Vec<Option<i32>> {
         }
     }
     partitions
+}
+
+/// The markers that a partition has lost, and that only seem to have a copy: a marker of the same
+/// transaction can have the same offset and epoch in another partition.
+fn markers_left_in_other_partitions(blow: &Blow<'_>) -> Vec<Mark> {
+    let mut lost = Vec::new();
+    for Found { place, marks } in &blow.before {
+        let Some(partition) = partition_directory(place) else { continue };
+        if is_surplus(place, blow.metadata) {
+            continue;
+        }
+        for mark in marks.iter().filter(|mark| mark.is_marker) {
+            let is_elsewhere = |copy: &Found| {
+                partition_directory(&copy.place).is_some_and(|other| other != partition)
+            };
+            if blow.after.iter().filter(|copy| copy.marks.contains(mark)).all(is_elsewhere) {
+                lost.push(*mark);
+            }
+        }
+    }
+    lost
+}
+
+/// The name of the directory that has a segment's file; `None` for any other place.
+fn partition_directory(place: &BatchLocation) -> Option<&OsStr> {
+    let is_segment = place.node.is_some() && !place.is_in_log() && !place.is_in_quarantine();
+    if is_segment { directory_of(&place.path).file_name() } else { None }
 }
 
 /// Whether the last usable copy of a batch without records is gone.
@@ -307,8 +335,8 @@ fn released_unawares(blow: &Blow<'_>) -> Vec<BatchLocation> {
     places
 }
 
-/// The copies in the log of a node that has given their sealed segment to other nodes, and has
-/// already deleted its file.
+/// The copies in the log of a node that has given their sealed segment to other nodes or to the
+/// bucket, and has already deleted its file.
 fn left_in_logs(blow: &Blow<'_>) -> Vec<BatchLocation> {
     let mut holders: BTreeMap<Mark, BTreeSet<NodeId>> = BTreeMap::new();
     for Found { place, marks } in &blow.before {
@@ -323,12 +351,26 @@ fn left_in_logs(blow: &Blow<'_>) -> Vec<BatchLocation> {
         let is_elsewhere = |mark: &Mark| {
             holders.get(mark).zip(place.node).is_some_and(|(nodes, node)| !nodes.contains(&node))
         };
-        if marks.iter().any(is_elsewhere) {
+        if marks.iter().any(|mark| is_elsewhere(mark) || is_tiered(mark, blow)) {
             tracing::info!(?place, "a log has a batch of a segment that its node no longer stores");
             places.push(place.clone());
         }
     }
     places
+}
+
+/// Whether the bucket has this record, and the nodes have dropped their files of its segment.
+fn is_tiered(mark: &Mark, blow: &Blow<'_>) -> bool {
+    let mut is_in_bucket = false;
+    for Found { place, .. } in blow.before.iter().filter(|found| found.marks.contains(mark)) {
+        if place.node.is_none() {
+            is_in_bucket = true;
+        } else if !place.is_in_log() {
+            return false;
+        }
+    }
+    let mut tiered = blow.metadata.partitions().flat_map(|(_, chain)| chain.remote());
+    is_in_bucket && tiered.any(|(key, sealed)| (key.base.0..sealed.end.0).contains(&mark.offset))
 }
 
 /// The nodes that store the sealed segment in this file; none if it is another file.
