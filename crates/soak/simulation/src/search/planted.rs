@@ -1,13 +1,15 @@
 //! Searches for planted bugs, to prove that the simulation finds such faults.
 
 use std::{
-    env, fmt,
+    collections::BTreeMap,
+    env, fmt, fs,
     path::Path,
     sync::atomic::{AtomicBool, Ordering},
     time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, Result, ensure};
+use serde::Deserialize;
 use walrus_types::{
     planted::{OF_DAMAGED_FILES, OF_SECOND_SITE, OF_SIMULATION},
     time::short_span,
@@ -19,16 +21,24 @@ use crate::{outcome::Rule, scenario::Scenario};
 /// The environment variable that enables a planted bug.
 pub(super) const VARIABLE: &str = "WALRUS_PLANTED";
 
-/// The kept scenarios that are written for these bugs. Each is played before any seed.
-const SCENARIOS: [(&str, &[&str]); 4] = [
-    ("a-failback-keeps-the-meaning-of-each-schema-id", &["schema-ids-shared", "replaced-id-lost"]),
-    ("a-switch-to-a-small-standby-deletes-nothing", &["demotion-takes-retention"]),
-    (
-        "a-switch-to-a-late-standby-deletes-nothing",
-        &["old-deletions-followed", "revocation-not-copied"],
-    ),
-    ("a-mirror-obeys-no-older-config", &["switch-reverts-config", "mirror-compacts-early"]),
-];
+/// The directory of this crate, with `planted.yaml` and the kept scenarios.
+const DIRECTORY: &str = env!("CARGO_MANIFEST_DIR");
+
+/// An entry of `planted.yaml`: a run that is known to find a bug.
+#[derive(Debug, Deserialize)]
+#[serde(untagged)]
+enum Finder {
+    Seed(u64),
+    /// The name of a kept scenario.
+    Scenario(String),
+}
+
+fn read_finders() -> Result<BTreeMap<String, Finder>> {
+    let path = Path::new(DIRECTORY).join("planted.yaml");
+    let cannot_read = || format!("cannot read {}", path.display());
+    let text = fs::read_to_string(&path).with_context(cannot_read)?;
+    serde_yaml::from_str(&text).with_context(cannot_read)
+}
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Bug {
@@ -92,11 +102,12 @@ impl Bug {
         })
     }
 
-    /// Plays the scenario of the bug, and then seeds from 1 on, until one finds the bug or `time` has passed.
+    /// Plays the run that is known to find the bug. If it no longer does, plays seeds from 1 on, until
+    /// one finds the bug or `time` has passed.
     pub(crate) fn hunt(self, workers: &Workers, time: Duration) -> Result<Hunt> {
         let began = Instant::now();
         let mut hunt = Hunt::default();
-        if let Some(source) = self.scenario() {
+        if let Some(source) = self.finder()? {
             hunt.add(self.try_out(source)?);
         }
         let is_found = AtomicBool::new(hunt.is_found());
@@ -124,10 +135,14 @@ impl Bug {
         bugs.iter().any(|(name, _effect)| *name == self.name)
     }
 
-    fn scenario(self) -> Option<Source> {
-        let (name, _bugs) = SCENARIOS.iter().find(|(_name, bugs)| bugs.contains(&self.name))?;
-        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios");
-        Some(Source::File(directory.join(format!("{name}.yaml"))))
+    fn finder(self) -> Result<Option<Source>> {
+        let Some(finder) = read_finders()?.remove(self.name) else { return Ok(None) };
+        Ok(Some(match finder {
+            Finder::Seed(seed) => Source::of_seed(seed, self.is_among(&OF_DAMAGED_FILES)),
+            Finder::Scenario(name) => {
+                Source::File(Path::new(DIRECTORY).join(format!("scenarios/{name}.yaml")))
+            }
+        }))
     }
 
     fn try_out(self, source: Source) -> Result<Trial> {
@@ -191,9 +206,17 @@ mod tests {
     }
 
     #[test]
+    fn each_known_finder_is_a_run_for_a_planted_bug() {
+        for name in read_finders().unwrap().keys() {
+            let source = Bug::named(name).unwrap().finder().unwrap().unwrap();
+            assert!(source.scenario().is_ok(), "{name}: {source}");
+        }
+    }
+
+    #[test]
     fn each_bug_of_a_second_site_has_a_scenario_with_an_application() {
         for (name, _effect) in OF_SECOND_SITE {
-            let source = Bug::named(name).unwrap().scenario().unwrap();
+            let source = Bug::named(name).unwrap().finder().unwrap().unwrap();
             assert!(source.scenario().unwrap().has_application(), "{name}");
         }
     }
