@@ -12,12 +12,15 @@ import threading
 import time
 
 import fetching
+from warming import COMPILING_MAX, compiling_s
 
 KIB = 1024
 #: librdkafka's default, the Java client's default, and one between for many partitions.
 BATCH_BYTES, SMALL_BATCH_BYTES, STICKY_BATCH_BYTES = 1_000_000, 16_384, 131_072
 WRITERS = ("kafka", "kafka-flushed", "walrus")
 PEERS = ("kafka", "walrus")
+#: Each run can write several GB, so a JVM that still compiles after these is measured as it is.
+WARM_RUNS_MAX = 6
 
 
 class Bench:
@@ -71,6 +74,18 @@ class Bench:
         return self.load("produce", "-t", topic, "-p", partitions, "-s", record_bytes,
                          "--acks", "all", "--records", records, *more, timeout_s=1800)
 
+    def when_warm(self, measure):
+        """Repeats a measurement while a JVM compiles, and returns the last report. Walrus needs one run."""
+        pids = self.broker.pids
+        for _ in range(self.quicker(WARM_RUNS_MAX, 1)):
+            os.sync()  # This run should not pay for the writes of the one before.
+            compiled_s, used_s = compiling_s(pids), cpu_s(pids)
+            report = measure()
+            compiling = (compiling_s(pids) - compiled_s) / (cpu_s(pids) - used_s)
+            if compiling < COMPILING_MAX:
+                break
+        return {**report, "compiling": round(compiling, 3)}
+
     def quicker(self, full, quick):
         return quick if self.quick else full
 
@@ -78,13 +93,13 @@ class Bench:
 def throughput_1k(bench):
     """6 partitions, acks=all, 1 KiB records, as fast as possible."""
     bench.create(bench.topic, 6)
-    return bench.produce(bench.topic, 6, KIB)
+    return bench.when_warm(lambda: bench.produce(bench.topic, 6, KIB))
 
 
 def throughput_100(bench):
     """The same with records of 100 bytes."""
     bench.create(bench.topic, 6)
-    return bench.produce(bench.topic, 6, 100)
+    return bench.when_warm(lambda: bench.produce(bench.topic, 6, 100))
 
 
 def roundtrip(bench):
@@ -187,7 +202,7 @@ def touch(bench, partitions):
 def sticky(partitions):
     def line(bench):
         first_records_s = touch(bench, partitions)
-        report = bench.produce("load", partitions, KIB, batch_bytes=STICKY_BATCH_BYTES)
+        report = bench.when_warm(lambda: bench.produce("load", partitions, KIB, batch_bytes=STICKY_BATCH_BYTES))
         return {**report, "first_records_s": first_records_s}
 
     line.__doc__ = f"The first line's load in batches of 128 KiB over {partitions:,} partitions."
@@ -228,6 +243,10 @@ LINES = {
     "every-record-1000": (every_record(1000), PEERS),
     "every-record-5000": (every_record(5000), PEERS),
 }
+
+
+def cpu_s(pids):
+    return sum(process(pid)["cpu_s"] for pid in pids)
 
 
 def process(pid):

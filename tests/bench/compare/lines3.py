@@ -216,14 +216,7 @@ def raft(bench):
                "--replication-factor", cluster.copies)
     time.sleep(bench.quicker(10, 0))  # A new Walrus fills its write-ahead log with zeros.
     at = cluster.nodes[cluster.controller()]
-    seconds = bench.quicker(5, 1)
-    began, stop = time.monotonic(), threading.Event()
-    with concurrent.futures.ThreadPoolExecutor(CHANGERS) as pool:
-        changers = [pool.submit(change_until, at, name, stop) for name in names]
-        time.sleep(seconds)
-        stop.set()
-        done = sum(changer.result() for changer in changers)
-    commands_per_s = done / (time.monotonic() - began)
+    rate = bench.when_warm(lambda: change_for(bench.quicker(5, 1), at, names))
     victim = cluster.controller()
     other = next(node for number, node in cluster.nodes.items() if number != victim)
     with probe.Connection(other.bootstrap, timeout_s=60) as connection:
@@ -235,7 +228,18 @@ def raft(bench):
             refused += 1
             time.sleep(0.005)
         next_ms = 1000 * (time.monotonic() - killed)
-    return {"commands_per_s": commands_per_s, "next_command_ms": next_ms, "refused": refused}
+    return {**rate, "next_command_ms": next_ms, "refused": refused}
+
+
+def change_for(seconds, node, topics):
+    """Changes each topic through a connection of its own."""
+    began, stop = time.monotonic(), threading.Event()
+    with concurrent.futures.ThreadPoolExecutor(len(topics)) as pool:
+        changers = [pool.submit(change_until, node, topic, stop) for topic in topics]
+        time.sleep(seconds)
+        stop.set()
+        done = sum(changer.result() for changer in changers)
+    return {"commands_per_s": done / (time.monotonic() - began)}
 
 
 def change(connection, topic, number):

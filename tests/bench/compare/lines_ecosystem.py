@@ -48,7 +48,7 @@ def transactions(producers, each):
     def line(bench):
         bench.create(bench.topic, 50)
         bench.broker.wait_in_sync(bench.topic, 50)
-        return measure(bench, "transactions", partitions=50, clients=producers, each=each)
+        return bench.when_warm(lambda: measure(bench, "transactions", partitions=50, clients=producers, each=each))
 
     line.__doc__ = f"{producers} producers commit a record of 100 bytes to each of {each} partitions."
     return line

@@ -23,10 +23,10 @@ def commits(consumers, why, groups=0, rate=0):
     def line(bench):
         bench.create("commits", CONSUMERS)
         make_offsets_topic(bench)
-        return bench.load(
+        return bench.when_warm(lambda: bench.load(
             "commits", "-t", "commits", "-p", CONSUMERS, "--group", bench.topic,
             "--consumers", consumers, "--groups", groups, "--rate", rate, "--warmup", bench.warmup,
-            "--seconds", bench.seconds, *bench.meters())
+            "--seconds", bench.seconds, *bench.meters()))
 
     line.__doc__ = why
     return line

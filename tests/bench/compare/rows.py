@@ -45,18 +45,17 @@ def sustained(name: str) -> list[Row]:
 
 TABLES = {
     "ordinary": Table((WALRUS, KAFKA, FLOOR), [*saturating("ordinary"), *sustained("ordinary")]),
-    # Three nodes of Kafka starve on two cores, so it has a column only at rates that it sustains.
-    "ordinary-3": Table((WALRUS, FLOOR), saturating("ordinary-3")),
+    "ordinary-3": Table((WALRUS, KAFKA, FLOOR), saturating("ordinary-3")),
     "ordinary-3-sustained": Table((WALRUS, KAFKA, FLOOR), sustained("ordinary-3")),
     "ordinary-tls": Table((WALRUS_TLS, KAFKA_TLS), java("ordinary-tls")),
-    "ordinary-3-tls": Table((WALRUS_TLS,), java("ordinary-3-tls")),
+    "ordinary-3-tls": Table((WALRUS_TLS, KAFKA_TLS), java("ordinary-3-tls")),
     "disks": Table((WALRUS,), [
         Row("Four disks of 50 MB/s, times one", "disks/four-disks", "times_one", 2),
         Row("p99 beside the scrubber, times its quiet value", "disks/scrubber", "p99_times_quiet", 2),
         Row("… beside uploads", "disks/uploads", "p99_times_quiet", 2),
         Row("… beside the repair, three nodes", "disks-3/repair", "p99_times_quiet", 2),
     ]),
-    "three": Table((WALRUS,), produce(3)),
+    "three": Table((WALRUS, KAFKA), produce(3)),
     "failover": Table((WALRUS, KAFKA), [
         Row("No fault, ms", "3/failover-control", "pause_others_ms"),
         Row("`kill -9` of a leader, ms", "3/failover-kill", "pause_led_ms"),
@@ -64,7 +63,7 @@ TABLES = {
         Row("SIGTERM of a leader, ms", "3/failover-term", "pause_led_ms"),
         Row("SIGSTOP of a leader until 2 s after others lead, ms", "3/failover-stop", "pause_led_ms"),
     ]),
-    "one": Table((WALRUS,), [
+    "one": Table((WALRUS, KAFKA), [
         *produce(1),
         Row("Batches of 128 KiB over 5,000 partitions, records/s", "1/sticky-5000", RATE),
         Row("Fetch 2 GB, warm, MB/s", "1/consume-2gb", "warm.mb_per_s"),
@@ -79,7 +78,7 @@ TABLES = {
         Row("Batches of 16 KiB", "storage/batches-16k", "device_bytes_per_byte", 2),
         Row("Disk space for each live byte, after a fifth has expired", "space/mixed-retention", "space_per_byte", 2),
     ]),
-    "groups": Table((WALRUS,), [
+    "groups": Table((WALRUS, KAFKA), [
         Row("Offset commits/s, one consumer", "groups/commits-1", "commits_per_s"),
         Row("… 64 consumers in 64 groups", "groups/commits-64", "commits_per_s"),
         Row("`kill -9` of a coordinator, until commits resume, ms", "groups/coordinator-kill", "commit_ms"),
@@ -94,7 +93,7 @@ TABLES = {
         Row("Peak RSS, MiB", "compaction/keys-1m", "rss_peak_kib", 0, 1024),
         Row("p99 of another topic's producer, times its quiet value", "compaction/keys-1m", "p99_times_quiet", 2),
     ]),
-    "tls": Table((WALRUS_TLS,), [
+    "tls": Table((WALRUS_TLS, KAFKA_TLS), [
         Row("1 KiB records/s", "tls/throughput-1k", RATE),
         Row("… CPU, s per million", "tls/throughput-1k", CPU, 2),
         Row("Full handshakes with X25519, per s and core", "tls/connections", "handshakes_per_cpu_s"),

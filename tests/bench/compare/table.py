@@ -6,6 +6,8 @@ import pathlib
 import statistics
 from typing import Any, NamedTuple
 
+from warming import COMPILING_MAX
+
 HERE = pathlib.Path(__file__).resolve().parent
 RESULTS = HERE / "results"
 PAGE = HERE.parents[2] / "docs" / "performance.md"
@@ -39,7 +41,7 @@ class Table(NamedTuple):
 
 
 def cell(row: Row, runs: list[Any]) -> str:
-    """The median. Failed rounds and records without an ack are not hidden."""
+    """The median. Failed rounds, records without an ack and a JVM that still compiled are not hidden."""
     reports = [run["report"] for run in runs if "report" in run]
     values = [value for report in reports if (value := row.pick(report)) is not None]
     if not values:
@@ -49,6 +51,8 @@ def cell(row: Row, runs: list[Any]) -> str:
         text += f" ({len(runs) - len(reports)} rounds failed)"
     if given_up := sum(sum(report.get("failed", {}).values()) for report in reports):
         text += f" ({given_up:,} records failed)"
+    if statistics.median(report.get("compiling", 0) for report in reports) >= COMPILING_MAX:
+        text += "‡"
     return text + ("†" if len(values) == 1 else "")
 
 
