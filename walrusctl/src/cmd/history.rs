@@ -12,7 +12,7 @@ use walrus_admin_api::Kind;
 use walrus_checker::{
     check::{Checker, Error, Limits},
     files,
-    verdict::{Anomaly, Example, Seen, Verdict},
+    verdict::{Anomaly, Example, HistoryCheck, Seen},
 };
 
 use crate::{
@@ -32,7 +32,7 @@ const LONG_BYTES: u64 = 64 << 20;
 #[derive(Debug, Serialize)]
 struct Checked {
     #[serde(flatten)]
-    verdict: Verdict,
+    verdict: HistoryCheck,
 }
 
 impl Kind for Checked {
@@ -67,7 +67,7 @@ pub(crate) fn run(verb: &History, console: &Console) -> Result<(), Failure> {
     Err(Failure::new(Exit::Failed, "the history has anomalies", kinds.join(", ")))
 }
 
-fn check(inputs: &[PathBuf], limits: &Limits, console: &Console) -> Result<Verdict, Failure> {
+fn check(inputs: &[PathBuf], limits: &Limits, console: &Console) -> Result<HistoryCheck, Failure> {
     let sizes = inputs.iter().map(|file| fs::metadata(file).map_or(0, |found| found.len()));
     let bytes: u64 = sizes.sum();
     let progress =
@@ -118,7 +118,7 @@ impl BufRead for Counted<'_, '_> {
     }
 }
 
-fn text(Verdict { seen, anomalies }: &Verdict) -> String {
+fn text(HistoryCheck { seen, anomalies }: &HistoryCheck) -> String {
     let Seen { acked, refused, unknown, unknown_read, read, read_back, unread, pruned, .. } = seen;
     let mut text = format!(
         "acknowledged  {}, in {}\n\
