@@ -67,8 +67,12 @@ fn what_one_node_had_alone_is_copied_to_those_that_join_and_outlives_its_disk() 
     // As many copies as the cluster wants, whatever is alive.
     let load = Load::start(&cluster, "grown", -1)?;
     load.until_more(4_000)?;
-    let old = sealed(&cluster, 1);
-    ensure!(old.len() > PARTITIONS, "{old:?}");
+    // A segment can end far past its limit, and its files are sealed in the background.
+    let old = eventually("a partition has two sealed segments", || {
+        let old = sealed(&cluster, 1);
+        ensure!(old.len() > PARTITIONS, "{old:?}");
+        Ok(old)
+    })?;
     cluster.join(folder.path(), 1, &rolling())?;
     cluster.join(folder.path(), 1, &rolling())?;
     // New segments have three copies at once, old ones when they are copied.
