@@ -318,8 +318,11 @@ mod tests {
 
     use super::*;
 
+    const REMOVED: RemovedSegments =
+        RemovedSegments { segments: 4, bytes: 5 << 20, oldest_ms: Some(9), keep_ms: 10 };
+
     /// A node with one entry in every list.
-    fn told() -> NodeGc {
+    fn node_with_everything() -> NodeGc {
         let holder = |purpose, whose: Option<&str>, for_ms| Holder {
             purpose,
             whose: whose.map(str::to_owned),
@@ -377,12 +380,7 @@ mod tests {
                 expected_ms: TimestampMs(1_767_268_800_000),
                 for_ms: 7,
             }),
-            kept: Some(RemovedSegments {
-                segments: 4,
-                bytes: 5 << 20,
-                oldest_ms: Some(9),
-                keep_ms: 10,
-            }),
+            kept: Some(REMOVED),
             ..GcView::default()
         };
         NodeGc {
@@ -397,7 +395,7 @@ mod tests {
 
     #[test]
     fn everything_that_stands_in_the_way_is_named_with_its_cause() {
-        let told = told();
+        let told = node_with_everything();
         let silent = NodeGc { node: NodeId(2), gc: None, ..told.clone() };
         let status = GcStatus {
             answered_by: NodeId(1),
@@ -426,7 +424,10 @@ mod tests {
     #[test]
     fn files_of_the_write_ahead_log_are_shown_only_if_a_node_has_some() {
         let text = |wal_files| {
-            let report = NodeGc { gc: Some(GcView { wal_files, ..GcView::default() }), ..told() };
+            let report = NodeGc {
+                gc: Some(GcView { wal_files, ..GcView::default() }),
+                ..node_with_everything()
+            };
             let at_ms = TimestampMs(1_000);
             status_text(&GcStatus { answered_by: NodeId(1), at_ms, items: vec![report] })
         };
