@@ -42,6 +42,8 @@ impl Copier {
         // If the group's coordinator was away, `send_offsets_to_transaction` of librdkafka 2.12 may
         // ignore its timeout. It looks for the coordinator again only when a connection changes.
         config.set("connections.max.idle.ms", "5000");
+        // After all brokers were down, starting over from the bootstrap servers makes that much likelier.
+        config.set("metadata.recovery.strategy", "none");
         let mut transactor = Transactor::new(work, config, copy.transactions, number);
         let Some(partitions) = work.partitions(&copy.topic)? else { return Ok(None) };
         let Some(writer) = transactor.writer((&copy.topic, partitions))? else { return Ok(None) };
