@@ -5,7 +5,7 @@ use std::{
     collections::BTreeMap,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
 };
@@ -28,6 +28,8 @@ pub struct Tasks(Arc<Scope>);
 struct Scope {
     next: AtomicU64,
     running: Mutex<BTreeMap<u64, Running>>,
+    /// Whether a stop has aborted the tasks. It is read and written under the lock of `running`.
+    is_aborted: AtomicBool,
     /// Running tasks; [`Tasks::stop`] waits for zero.
     count: watch::Sender<usize>,
     stopping: watch::Sender<bool>,
@@ -46,6 +48,7 @@ impl Default for Tasks {
         Self(Arc::new(Scope {
             next: AtomicU64::new(0),
             running: Mutex::default(),
+            is_aborted: AtomicBool::new(false),
             count: watch::Sender::new(0),
             stopping: watch::Sender::new(false),
             panicked: watch::Sender::new(None),
@@ -76,9 +79,14 @@ impl Tasks {
             let _entry = entry;
             task.await;
         });
-        // The task may have ended already; then its entry is gone.
-        if let Some(running) = self.0.running.lock().get_mut(&id) {
-            running.abort = Some(handle.abort_handle());
+        let mut running = self.0.running.lock();
+        if self.0.is_aborted.load(Relaxed) {
+            // A listener can accept a connection while it is being aborted. That connection would
+            // outlive a restart within the process, and be served by the node that has stopped.
+            drop(running);
+            handle.abort();
+        } else if let Some(unfinished) = running.get_mut(&id) {
+            unfinished.abort = Some(handle.abort_handle());
         }
     }
 
@@ -105,7 +113,11 @@ impl Tasks {
         if all_gone(within).await {
             return Vec::new();
         }
-        let late = std::mem::take(&mut *self.0.running.lock());
+        let late = {
+            let mut running = self.0.running.lock();
+            self.0.is_aborted.store(true, Relaxed);
+            std::mem::take(&mut *running)
+        };
         for running in late.values() {
             if let Some(abort) = &running.abort {
                 abort.abort();
@@ -196,6 +208,25 @@ mod tests {
         tokio::task::yield_now().await;
         assert_eq!(tasks.stop(Duration::ZERO).await, ["accepts"]);
         drop(TcpListener::bind(at).await.unwrap());
+    }
+
+    #[tokio::test]
+    async fn a_task_that_begins_while_the_others_are_aborted_ends_with_them() {
+        struct SpawnsAtItsEnd(Tasks);
+        impl Drop for SpawnsAtItsEnd {
+            fn drop(&mut self) {
+                self.0.spawn("connection", std::future::pending());
+            }
+        }
+        let tasks = Tasks::default();
+        let listener = SpawnsAtItsEnd(tasks.clone());
+        tasks.spawn("listener", async move {
+            let _listener = listener;
+            std::future::pending::<()>().await;
+        });
+        tokio::task::yield_now().await;
+        assert_eq!(tasks.stop(Duration::ZERO).await, ["listener"]);
+        assert_eq!(*tasks.0.count.borrow(), 0);
     }
 
     #[tokio::test]
