@@ -3,7 +3,10 @@
 //! This file translates settings such as acks, linger and batch size to librdkafka's properties.
 //! `-X key=value` is applied last, so it can override any property.
 
-use std::{collections::BTreeMap, net::SocketAddr};
+use std::{
+    collections::BTreeMap,
+    net::{SocketAddr, ToSocketAddrs as _},
+};
 
 use anyhow::{Result, bail};
 use rdkafka::ClientConfig;
@@ -84,12 +87,19 @@ impl Cluster {
         Self { bootstrap: self.bootstrap.clone(), properties }
     }
 
-    /// `localhost` resolves to ::1 first, but brokers under test listen on IPv4, so names are
-    /// resolved as IPv4. An address needs no such restriction, and would suffer from it: glibc then
-    /// rejects even 127.0.0.1 on a machine that has no network.
+    /// A name such as `localhost` resolves to `::1` first, but brokers under test listen on IPv4,
+    /// so a name with addresses of both families is resolved as IPv4. Nothing else is restricted:
+    /// a cluster may have only IPv6, and glibc then rejects even 127.0.0.1 on a machine that has no
+    /// network.
     fn address_family(&self) -> &'static str {
-        let is_address = |server: &str| server.trim().parse::<SocketAddr>().is_ok();
-        if self.bootstrap.split(',').all(is_address) { "any" } else { "v4" }
+        for server in self.bootstrap.split(',') {
+            // librdkafka reports a name that cannot be resolved.
+            let Ok(addresses) = server.trim().to_socket_addrs() else { continue };
+            if has_both_families(addresses.as_slice()) {
+                return "v4";
+            }
+        }
+        "any"
     }
 
     fn base(&self) -> ClientConfig {
@@ -186,6 +196,10 @@ impl Cluster {
     }
 }
 
+fn has_both_families(addresses: &[SocketAddr]) -> bool {
+    addresses.iter().any(SocketAddr::is_ipv4) && addresses.iter().any(SocketAddr::is_ipv6)
+}
+
 /// Settings of a producer.
 #[derive(Debug, Clone, Serialize, clap::Args)]
 pub struct Producing {
@@ -254,14 +268,14 @@ mod tests {
     }
 
     #[test]
-    fn only_names_are_restricted_to_ipv4() {
-        for (bootstrap, family) in [
-            ("127.0.0.1:9091, 127.0.0.1:9092", "any"),
-            ("[::1]:9091", "any"),
-            ("127.0.0.1:9091,localhost:9092", "v4"),
-        ] {
+    fn only_a_name_with_both_families_is_restricted_to_ipv4() {
+        for bootstrap in ["127.0.0.1:9091, 127.0.0.1:9092", "[::1]:9091,127.0.0.1:9092"] {
             let config = Cluster::at(bootstrap).admin().unwrap();
-            assert_eq!(config.get("broker.address.family"), Some(family), "{bootstrap}");
+            assert_eq!(config.get("broker.address.family"), Some("any"), "{bootstrap}");
         }
+        let v4: SocketAddr = "127.0.0.1:9091".parse().unwrap();
+        let v6: SocketAddr = "[::1]:9091".parse().unwrap();
+        assert!(has_both_families(&[v6, v4]));
+        assert!(!has_both_families(&[v6]));
     }
 }
