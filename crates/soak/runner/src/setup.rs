@@ -98,6 +98,12 @@ async fn found(
             why,
         ));
     }
+    // The admin API names every listener of a node, also those with another security protocol. The
+    // workloads get only the one that has just responded.
+    let bootstrap = match &admin {
+        Some(_) => nodes.values().map(ToString::to_string).collect(),
+        None => bootstrap,
+    };
     let members = nodes.into_iter().map(|(id, client)| {
         let id = NodeId(id);
         let commands = commands.get(&id).cloned().unwrap_or_default();
