@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
+use rdkafka::error::RDKafkaErrorCode;
 
 use super::clock::RunClock;
 use super::ending::Ending;
@@ -48,16 +49,34 @@ impl Work {
     /// ends before.
     pub(super) fn partitions(&self, topic: &str) -> Result<Option<i32>> {
         let client: BaseConsumer = self.cluster.admin()?.create()?;
+        let mut logged = String::new();
         while !self.ending.has_begun() {
-            // This is an error or 0 while no broker responds or the topic does not exist.
-            let metadata = client.fetch_metadata(Some(topic), METADATA_TIMEOUT);
-            let found = metadata.as_ref().ok().and_then(|found| found.topics().first());
-            let partitions = found.map_or(0, |topic| topic.partitions().len());
-            if partitions > 0 {
-                return Ok(Some(i32::try_from(partitions)?));
+            let why = match count_partitions(&client, topic) {
+                Ok(partitions) => return Ok(Some(i32::try_from(partitions)?)),
+                Err(why) => why,
+            };
+            // The request is repeated for the whole run, so a cause is logged only when it changes.
+            if why != logged {
+                let bootstrap = &self.cluster.bootstrap;
+                self.log(&format_args!("waiting for the topic {topic} at {bootstrap}: {why}"));
+                logged = why;
             }
             self.ending.wait(ASK_AGAIN);
         }
         Ok(None)
+    }
+}
+
+/// The number of partitions of a topic, or the reason why it is not known.
+fn count_partitions(client: &BaseConsumer, topic: &str) -> Result<usize, String> {
+    let metadata = client.fetch_metadata(Some(topic), METADATA_TIMEOUT);
+    let metadata = metadata.map_err(|why| why.to_string())?;
+    let Some(found) = metadata.topics().first() else {
+        return Err("the response does not name the topic".to_owned());
+    };
+    match (found.partitions().len(), found.error()) {
+        (0, Some(error)) => Err(RDKafkaErrorCode::from(error).to_string()),
+        (0, None) => Err("the topic has no partitions".to_owned()),
+        (partitions, _) => Ok(partitions),
     }
 }
