@@ -309,3 +309,26 @@ fn requests_of_a_fixed_shape_give_each_partition_the_same_records() -> Result<()
     assert!(too_wide.to_string().contains("leads only 4 partitions"), "{too_wide}");
     Ok(())
 }
+
+#[test]
+fn a_workload_that_cannot_begin_says_why() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
+    let does = Does::Produce(produce());
+    let workload = Workload { name: "write".to_owned(), phases: Vec::new(), does };
+    let log = folder.path().join("log");
+    let mut command = load(&node)?;
+    command.args(["work", "--workload", &serde_json::to_string(&workload)?, "--history"]);
+    command.arg(folder.path().join("history"));
+    command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(std::fs::File::create(&log)?);
+    let mut child = command.spawn()?;
+    eventually("the cause in the log", || {
+        let logged = std::fs::read_to_string(&log)?;
+        ensure!(logged.contains("waiting for the topic orders"), "{logged}");
+        ensure!(logged.contains("Unknown topic"), "{logged}");
+        Ok(())
+    })?;
+    drop(child.stdin.take());
+    ensure!(process::ended(&mut child)?.success());
+    Ok(())
+}
