@@ -105,11 +105,32 @@ async fn clear(left: Leftover, report: &mut impl FnMut(&str)) -> Result<(), Erro
 
 fn words(undo: &Undo) -> String {
     match undo {
-        Undo::Local { folder } => format!("stop its nodes in {}", folder.display()),
+        Undo::Local { folder } => {
+            format!("stop its nodes in {}, and delete their data", folder.display())
+        }
         Undo::Shell { node, command } => format!("{node}: {command}"),
         Undo::Undrain { node, .. } => format!("activate {node}"),
         Undo::Config { topic, name, .. } => format!("restore {name} of topic {topic}"),
         Undo::Topic { topic, .. } => format!("delete topic {topic}"),
+    }
+}
+
+/// Undoes one thing at the end of a run, and reports while that lasts. Deleting the files of
+/// thousands of partitions can take minutes.
+pub(crate) async fn undo_with_progress(
+    pending: &Undo,
+    login: &Credentials,
+    report: impl Fn(&str),
+) -> Result<(), Error> {
+    const REPORT_EVERY: Duration = Duration::from_secs(10);
+    let mut undoing = Box::pin(undo(pending, login));
+    loop {
+        match tokio::time::timeout(REPORT_EVERY, &mut undoing).await {
+            Ok(undone) => return undone,
+            Err(_elapsed) => {
+                report(&format!("cleanup after the run continues: {}", words(pending)));
+            }
+        }
     }
 }
 
@@ -119,7 +140,11 @@ fn words(undo: &Undo) -> String {
 /// It could not be undone.
 pub async fn undo(undo: &Undo, login: &Credentials) -> Result<(), Error> {
     match undo {
-        Undo::Local { folder } => end_local(folder),
+        Undo::Local { folder } => {
+            let folder = folder.clone();
+            let ended = tokio::task::spawn_blocking(move || end_local(&folder)).await;
+            ended.map_err(|why| Error::failed("cannot stop the nodes", why))?
+        }
         Undo::Shell { node, command } => crate::node_process::shell(*node, command).await,
         Undo::Undrain { endpoints, node } => {
             let endpoints = endpoints.iter().filter_map(|at| at.parse().ok()).collect();

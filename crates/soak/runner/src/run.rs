@@ -227,7 +227,7 @@ async fn clear(run: Arc<Run>, verdict: &RunVerdict, view: View) -> Result<(), Er
         view.note(&format!("{kept} kept because the run failed"));
     } else {
         for undo in undos.left() {
-            cleanup::undo(&undo, &login).await?;
+            cleanup::undo_with_progress(&undo, &login, |what| view.note(what)).await?;
         }
     }
     undos.finish();
