@@ -28,6 +28,8 @@ pub(super) async fn damaged_files(
     like: Option<&str>,
 ) -> Result<(), Halt> {
     let mut configs = scene.configs_of(like).await?;
+    // The damaged node must be allowed to lead, whichever rack it is in.
+    configs.remove("walrus.leader.racks");
     configs.insert("walrus.rollover.leader".into(), "keep".into());
     scene.create(3, configs).await?;
     let files = scene.segment_files().await?;
