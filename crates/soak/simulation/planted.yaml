@@ -64,3 +64,12 @@ old-deletions-followed: a-switch-to-a-late-standby-deletes-nothing
 switch-reverts-config: a-mirror-obeys-no-older-config
 mirror-compacts-early: a-mirror-obeys-no-older-config
 revocation-not-copied: a-switch-to-a-late-standby-deletes-nothing
+wake-up-lost: new-records-wake-an-idle-fetch-session
+deleted-without-claim: a-cluster-without-its-claim-leaves-the-bucket-alone
+written-without-claim: a-cluster-without-its-claim-leaves-the-bucket-alone
+shortest-end: a-follower-that-is-behind-does-not-shorten-a-segment
+newest-revision-restored: a-restore-of-a-compacted-topic-publishes-no-aborted-record
+released-before-flush: a-power-cut-during-a-checkpoint-costs-no-record
+commit-not-lowered: an-unsafe-seal-takes-committed-offsets-back-to-the-cut
+gap-accepted: a-follower-that-misses-batches-ends-up-complete
+seal-at-start-missed: a-replica-that-is-sealed-during-a-start-is-completed

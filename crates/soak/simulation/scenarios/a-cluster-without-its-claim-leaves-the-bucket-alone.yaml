@@ -1,0 +1,23 @@
+# At the end of this scene, another cluster takes the bucket over.
+seed: 1
+lasts-ms: 1000
+cluster:
+  nodes: 1
+  racks: []
+  workers: 1
+  wal-ring-kib: 8192
+  bucket: false
+  settings:
+    failover.lease-ms: '1000'
+    groups.offsets-partitions: '1'
+    segments.check-ms: '500'
+    storage.hot-tail-bytes: 16MiB
+    storage.wal-ring-bytes: 64MiB
+    transactions.partitions: '1'
+topics:
+- { name: orders, partitions: 1, replicas: 1, config: { retention.ms: '-1' } }
+workloads:
+- { name: producer-1, topic: orders, kind: producer, idempotent: true, in-flight: 5, compression: none, pause-ms: 500 }
+events:
+- at-ms: 0
+  scene: { kind: skip-object, script: { seed: 1, steps: 12, partitions: 1, replicas: 1, keeping: tiered }, harm: lost }
