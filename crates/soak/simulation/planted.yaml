@@ -1,4 +1,4 @@
-# For each planted bug, a run that finds it: a seed, or the name of a kept scenario. The command
+# For a planted bug, a run that finds it: a seed, or the name of a kept scenario. The command
 # `planted` plays it first, and searches only if it has stopped finding the bug. Then put the seed
 # that the search prints here. Seeds of the bugs in OF_DAMAGED_FILES are played with --damage.
 state-without-aborts-used: 2
@@ -73,3 +73,4 @@ released-before-flush: a-power-cut-during-a-checkpoint-costs-no-record
 commit-not-lowered: an-unsafe-seal-takes-committed-offsets-back-to-the-cut
 gap-accepted: a-follower-that-misses-batches-ends-up-complete
 seal-at-start-missed: a-replica-that-is-sealed-during-a-start-is-completed
+carried-batches-lost: a-roll-without-a-write-quorum-keeps-the-partition-open
