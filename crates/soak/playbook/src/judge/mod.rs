@@ -202,10 +202,11 @@ fn fault(done: &Done) -> Option<Finding> {
     let at = Unit::Ms.words(done.began);
     match (took, failed) {
         (true, None) => None,
+        // The log does not say whether the undoing failed, or a step of the fault before it.
         (true, Some(why)) => Some(not_proven(
             "not-undone",
-            format!("the fault at {at} could not be undone: {what}: {why}"),
-            "undo it manually before the next run",
+            format!("the fault at {at} took effect but could not be finished: {what}: {why}"),
+            "fix the cause and run the playbook again; that run first undoes whatever is left",
         )),
         (false, Some(why)) => Some(not_proven(
             "no-effect",
