@@ -265,7 +265,14 @@ impl Transaction {
                 State::Empty | State::Ongoing => Err(TransactionError::Fenced),
                 State::Prepare(decided) if decided == ending => Err(TransactionError::Concurrent),
                 State::Complete(decided) if decided == ending => self.clone().usable(unused),
-                State::Prepare(_) | State::Complete(_) => Err(TransactionError::InvalidState),
+                // The coordinator has aborted it, for example at its timeout. Kafka Streams recovers
+                // from being fenced, but an invalid state ends its thread (KAFKA-20785).
+                State::Prepare(Ending::Abort) | State::Complete(Ending::Abort) => {
+                    Err(TransactionError::Fenced)
+                }
+                State::Prepare(Ending::Commit) | State::Complete(Ending::Commit) => {
+                    Err(TransactionError::InvalidState)
+                }
             };
         }
         self.check_current(given)?;

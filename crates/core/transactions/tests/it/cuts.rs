@@ -223,12 +223,8 @@ fn run(seed: u64) -> Reached {
             }
         }
         if steps == 0 {
-            // The same refusals as after a timeout.
-            let refusal = match world.protocol {
-                Protocol::V1 => TransactionError::Fenced,
-                Protocol::V2 => TransactionError::InvalidState,
-            };
-            assert_eq!(world.end(Ending::Commit), Err(refusal));
+            // The same refusal as after a timeout.
+            assert_eq!(world.end(Ending::Commit), Err(TransactionError::Fenced));
         }
         if steps < 2 {
             world.write_marker();

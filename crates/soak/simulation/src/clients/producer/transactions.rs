@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use walrus_checker::entry::Ending;
 use walrus_types::marker::{self, Producer as Identity};
 use walrus_wire::kafka_protocol::{
-    error::ResponseError,
     messages::{
         AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, GroupId,
         InitProducerIdRequest, ProducerId, TransactionalId, TxnOffsetCommitRequest,
@@ -321,14 +320,6 @@ async fn end_once(
         .with_committed(is_commit);
     let target = Target::Transaction(&settings.id);
     let response = session.ask(target, settings.protocol.version(), &request).await?;
-    let mut code = response.error_code;
-    // After a timeout the coordinator takes this commit for the retry of an abort, as Kafka does.
-    if is_commit
-        && settings.protocol == TransactionProtocol::V2
-        && code == ResponseError::InvalidTxnState.code()
-    {
-        code = ResponseError::ProducerFenced.code();
-    }
-    Error::check(code, format!("EndTxn ({ending:?}) of {}", settings.id))?;
+    Error::check(response.error_code, format!("EndTxn ({ending:?}) of {}", settings.id))?;
     Ok(Identity::new(response.producer_id.0, response.producer_epoch))
 }
