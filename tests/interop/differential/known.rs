@@ -173,6 +173,10 @@ fn topics() -> Vec<Known> {
         known(["*topic*", "*configs[file.delete.delay.ms].*", "*", "*"], broker),
         known(["*topic*", "*configs[walrus.*", "absent", "*"], "Walrus's own"),
         known(
+            ["*topic*", "*configs[max.decompressed.message.bytes].*", "*", "absent"],
+            "a config that older versions of Kafka lack is listed only if the topic sets it",
+        ),
+        known(
             ["*topic*", "*configs[min.insync.replicas].config_source", "3", "5"],
             "Kafka writes its default down for the whole cluster",
         ),
@@ -221,9 +225,12 @@ fn tools() -> Vec<Known> {
 
 fn coordinators() -> Vec<Known> {
     let first = "the first assignment of a group has epoch 1 here, and 2 there";
+    let late = "Kafka takes one more epoch if its coordinator learns of the topic after the join";
     vec![
         known(["beat as a consumer*", "member_epoch", "2", "1"], first),
         known(["describe a group of consumers v*", "*_epoch", "2", "1"], first),
+        known(["beat as a consumer*", "member_epoch", "3", "1"], late),
+        known(["describe a group of consumers v*", "*_epoch", "3", "1"], late),
         known(
             ["describe a group of consumers v*", "*regex", "\"\"", "None"],
             "no expression is told as null",
