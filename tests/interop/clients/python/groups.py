@@ -76,6 +76,8 @@ class Member:
 
     def _hear(self):
         for line in self.process.stdout:
+            if not line.endswith("\n"):
+                break  # The member was killed in the middle of its last line.
             word, *more = line.split()
             if word == "owns":
                 self.owned = {int(index) for index in more}
@@ -256,8 +258,10 @@ def returns(language):
             had, before = set(goes.owned), len(stays.history)
             goes.kill()
             back = story.join(language, name)
-            story.until(lambda: back.owned == had, f"{name} has what it had")
-            assert len(stays.history) == before, f"the other one moved: {stays.history}"
+            away_s = story.until(lambda: back.owned == had, f"{name} has what it had")
+            # On a busy machine, the start of a process can take longer than the session lasts.
+            assert len(stays.history) == before, (
+                f"the other one moved while {name} was away for {away_s:.1f} s: {stays.history}")
             if goes is b:
                 b = back
             else:
