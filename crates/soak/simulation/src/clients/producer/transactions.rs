@@ -6,13 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use walrus_checker::entry::Ending;
 use walrus_types::marker::{self, Producer as Identity};
-use walrus_wire::kafka_protocol::{
-    messages::{
-        AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, GroupId,
-        InitProducerIdRequest, ProducerId, TransactionalId, TxnOffsetCommitRequest,
-        add_partitions_to_txn_request::AddPartitionsToTxnTopic,
-        txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic},
-    },
+use walrus_wire::kafka_protocol::messages::{
+    AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, GroupId,
+    InitProducerIdRequest, ProducerId, TransactionalId, TxnOffsetCommitRequest,
+    add_partitions_to_txn_request::AddPartitionsToTxnTopic,
+    txn_offset_commit_request::{TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic},
 };
 
 use super::{Guarantee, Producer};
