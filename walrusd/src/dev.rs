@@ -174,10 +174,22 @@ fn is_taken(address: &HostPort) -> bool {
 /// does not have to wait and retry.
 ///
 /// # Errors
-/// Why a topic cannot be created.
-pub(crate) async fn create_topics(frontend: &Frontend) -> Result<(), String> {
+/// The temporary directory has no room for records, or a topic cannot be created.
+pub(crate) async fn prepare_for_clients(frontend: &Frontend) -> Result<(), String> {
     let broker = &frontend.broker;
     let Some(dev) = &broker.config.dev else { return Ok(()) };
+    // A node with older data starts on a full disk, so that its user can delete topics.
+    if let Some(dir) = &dev.found.temporary_dir
+        && broker.store.disk_full()
+    {
+        let storage = &broker.config.storage;
+        return Err(format!(
+            "the disk of {dir:?} has no room for records: the write-ahead log needs {} MiB, and \
+             {} MiB must stay free\n  next: set TMPDIR to a directory on a disk with more free space",
+            storage.wal_ring_bytes >> 20,
+            storage.disk_reserve_bytes >> 20
+        ));
+    }
     for topic in &dev.topics {
         if let Err(refusal) = frontend.ensure_topic(&topic.name, topic.partitions).await {
             return Err(format!(

@@ -80,7 +80,7 @@ impl Running {
         let ticks = scheduled.ticks.spawn(operator.broker.clock);
         // Clients that connect meanwhile wait in the backlog of the port.
         resume(&operator.broker).await;
-        let mut ending = if let Err(why) = dev::create_topics(&operator.frontend).await {
+        let mut ending = if let Err(why) = dev::prepare_for_clients(&operator.frontend).await {
             Ending::Failed(why)
         } else {
             exposure::warn_of_login_off(&operator.broker);

@@ -201,7 +201,7 @@ pub(super) fn refresh_reserve(shared: &Shared) {
     shared.reserve.refresh(DiskSpace { free, reserve, pending });
     match shared.reserve.room_change() {
         Some(RoomChange::Full) => tracing::warn!(
-            dir = %shared.dir.display(), free, reserve,
+            dir = %shared.dir.display(), free, reserve, still_to_be_written = pending,
             "the disk is full up to its reserve: producers are rejected until there is room; add \
              space, delete topics, or shorten their retention"
         ),
