@@ -178,6 +178,8 @@ impl Access {
             Scheme::Gcs => {
                 let options = self.options("GOOGLE_", GCS_CREDENTIALS)?.into_iter();
                 let new = GoogleCloudStorageBuilder::new().with_client_options(default_options());
+                // Only a bulk deletion would need Google's JSON API, which compatible stores lack.
+                let new = new.with_disable_bulk_delete(true);
                 let new =
                     options.fold(new, |builder, (key, value)| builder.with_config(key, value));
                 let new = new.with_bucket_name(&url.bucket).with_retry(retry);
