@@ -28,6 +28,13 @@ def is_running(pid):
         return False
 
 
+def wait_for_end(pid):
+    end = time.monotonic() + 30
+    while is_running(pid):
+        assert time.monotonic() < end, "the broker still runs"
+        time.sleep(0.05)
+
+
 @pytest.mark.walrus(topics={"orders": 3, "payments": 1})
 def test_the_topics_of_the_marker_exist_when_the_test_begins(walrus):
     assert partitions_by_topic(walrus) == {"orders": 3, "payments": 1}
@@ -82,21 +89,86 @@ def test_a_failed_test_stops_its_broker():
     assert not is_running(broker.pid)
 
 
-def test_a_killed_python_leaves_no_broker():
-    script = """
-import sys, walrus_broker
+@pytest.mark.parametrize("before, ending", [
+    ("pass", "os.kill(os.getpid(), signal.SIGKILL)"),
+    ("os.kill(broker.pid, signal.SIGSTOP)", "os.kill(os.getpid(), signal.SIGKILL)"),
+    ("if os.fork() == 0: sys.stdin.read(); os._exit(0)", "os.kill(os.getpid(), signal.SIGKILL)"),
+    ("signal.signal(signal.SIGHUP, signal.SIG_DFL)", "os.killpg(0, signal.SIGHUP)"),
+], ids=["alone", "suspended", "forked", "hangup"])
+def test_a_killed_python_leaves_no_broker(before, ending):
+    script = f"""
+import os, signal, sys, walrus_broker
 with walrus_broker.start_broker() as broker:
     print(broker.pid, flush=True)
-    sys.stdin.read()
+    {before}
+    {ending}
 """
-    with subprocess.Popen([sys.executable, "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as python:
+    with subprocess.Popen([sys.executable, "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          start_new_session=True) as python:
         pid = int(python.stdout.readline())
-        assert is_running(pid)
-        python.kill()
-    end = time.monotonic() + 30
-    while is_running(pid):
-        assert time.monotonic() < end, "the broker still runs"
-        time.sleep(0.05)
+        assert python.wait() < 0
+        wait_for_end(pid)
+
+
+def test_ctrl_c_in_a_debugger_does_not_reach_the_broker(walrus):
+    assert os.getpgid(walrus.pid) != os.getpgid(0)
+
+
+def test_a_test_may_stop_its_broker():
+    with start_broker() as broker:
+        os.kill(broker.pid, signal.SIGTERM)
+        time.sleep(0.005)
+    assert not is_running(broker.pid)
+
+
+def test_a_broker_that_does_not_stop_is_not_reported_as_crashed(monkeypatch, tmp_path):
+    program = tmp_path / "walrusd"
+    program.write_text("#!/bin/sh\ntrap '' TERM\necho kafka=a registry=b admin=c\nexec sleep 60\n")
+    program.chmod(0o755)
+    monkeypatch.setenv("WALRUSD", str(program))
+    monkeypatch.setattr("walrus_broker.broker.STOP_TIMEOUT_S", 0.1)
+    with pytest.raises(BrokerError, match="has not stopped"), start_broker():
+        pass
+
+
+def test_an_error_of_the_test_names_the_crash_of_its_broker(tmp_path):
+    with pytest.raises(ConnectionError, match="status -9"), start_broker(flags=["--data-dir", str(tmp_path)]) as broker:
+        os.kill(broker.pid, signal.SIGKILL)
+        os.waitid(os.P_PID, broker.pid, os.WEXITED | os.WNOWAIT)
+        raise ConnectionError
+
+
+def test_a_missing_program_is_named_with_its_variable(monkeypatch):
+    monkeypatch.setenv("WALRUSD", "/no/walrusd")
+    with pytest.raises(BrokerError, match="/no/walrusd.*WALRUSD"), start_broker():
+        pytest.fail("the block ran without a broker")
+
+
+def test_a_broker_can_return_at_its_address_with_its_topics(tmp_path):
+    data = ["--data-dir", str(tmp_path)]
+    with start_broker(topics={"orders": 2}, flags=data) as first:
+        port = first.bootstrap_servers.rpartition(":")[2]
+    with start_broker(flags=[*data, f"--port={port}"]) as second:
+        assert second.bootstrap_servers == first.bootstrap_servers
+        assert partitions_by_topic(second) == {"orders": 2}
+
+
+def test_a_broker_without_room_for_records_does_not_start():
+    script = 'mount -t tmpfs -o size=64m tmpfs "$TMPDIR" && exec timeout 30 "$WALRUSD" --dev --port 0'
+    done = subprocess.run(["unshare", "--map-root-user", "--mount", "sh", "-c", script], capture_output=True, text=True)
+    assert (done.returncode, done.stdout) == (1, ""), done
+    assert "no room for records" in done.stderr
+
+
+@pytest.mark.walrus(topics={"orders": 3})
+class TestMarkers:
+    @pytest.mark.walrus(flags=["--topic=payments"])
+    def test_a_marker_keeps_what_only_the_marker_of_its_class_sets(self, walrus):
+        assert partitions_by_topic(walrus) == {"orders": 3, "payments": 1}
+
+    @pytest.mark.walrus(topics={"payments": 2})
+    def test_the_closest_marker_decides(self, walrus):
+        assert partitions_by_topic(walrus) == {"payments": 2}
 
 
 @pytest.mark.parametrize("options", [{"topics": ["orders"]}, {"flags": "--port 1"}])

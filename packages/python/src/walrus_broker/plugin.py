@@ -1,6 +1,7 @@
 """The fixture `walrus`. pytest loads this module by itself when the wheel is installed."""
 
 from collections.abc import Iterator
+from typing import Any
 
 import pytest
 
@@ -17,9 +18,11 @@ def pytest_configure(config: pytest.Config) -> None:
 @pytest.fixture
 def walrus(request: pytest.FixtureRequest) -> Iterator[Broker]:
     """A Kafka-compatible broker for this test alone: see its bootstrap_servers, registry_url and admin_url."""
-    marker = request.node.get_closest_marker("walrus")
-    if marker and marker.args:
-        raise TypeError('the marker walrus takes only named arguments, as in walrus(topics={"orders": 3})')
-    options = marker.kwargs if marker else {}
+    options: dict[str, Any] = {}
+    # The markers of the test come first, and then those of its class and its module.
+    for marker in request.node.iter_markers("walrus"):
+        if marker.args:
+            raise TypeError('the marker walrus takes only named arguments, as in walrus(topics={"orders": 3})')
+        options = {**marker.kwargs, **options}
     with start_broker(**options) as broker:
         yield broker
