@@ -26,8 +26,9 @@ RUN cargo build --locked --profile dist -p walrusd -p walrusctl -p walrus-tui -p
     && find target/dist -maxdepth 1 -type f -executable -exec cp -t /image/usr/local/bin {} +
 # What the programs are built from, and the public authorities for an oauth.key-set. A smaller build
 # image than the one above may lack either.
-RUN if command -v python3; then packages/sbom > /image/usr/local/share/doc/walrus/sbom.cdx.json; \
-    else echo "no python3: the image gets no bill of materials"; fi \
+RUN if command -v python3; then packages/sbom > /image/usr/local/share/doc/walrus/sbom.cdx.json \
+        && packages/notices > /image/usr/local/share/doc/walrus/THIRD-PARTY-NOTICES.txt; \
+    else echo "no python3: the image gets no bill of materials and no licence texts"; fi \
     && { cp --parents /etc/ssl/certs/ca-certificates.crt /image || echo "oauth.ca has to be set"; }
 
 FROM debian:bookworm-slim AS kafka
