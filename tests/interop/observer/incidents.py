@@ -122,6 +122,10 @@ def healthy(stage: Stage, minutes: float) -> None:
     traffic.topic("orders", 3)
     traffic.topic("quiet", 2, records=3)
     traffic.keep_writing("orders", [8, 2, 1])
+    # This group comes first, so that Kafka has a coordinator. If it has none yet, a consumer of librdkafka 2.17
+    # that takes its partitions itself may never begin to read.
+    traffic.consume("idle", "quiet")
+    traffic.until_committed("idle", [3, 3])
     consumers = {
         "steady": Habits(commits_every_s=5),
         "new-protocol": Habits(commits_every_s=5, protocol="consumer"),
@@ -134,8 +138,6 @@ def healthy(stage: Stage, minutes: float) -> None:
     # The members of this group commit at different times.
     for seconds in (5, 40):
         traffic.consume("mixed", "orders", Habits(commits_every_s=seconds))
-    traffic.consume("idle", "quiet")
-    traffic.until_committed("idle", [3, 3])
     # A group without members exists only after its first commit.
     traffic.bench.until(lambda: traffic.committed("flink"), "flink has committed")
     tools = stage.observing(kafka.for_tools)
