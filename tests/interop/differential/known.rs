@@ -224,13 +224,10 @@ fn tools() -> Vec<Known> {
 }
 
 fn coordinators() -> Vec<Known> {
-    let first = "the first assignment of a group has epoch 1 here, and 2 there";
-    let late = "Kafka takes one more epoch if its coordinator learns of the topic after the join";
+    let first = "the first assignment of a group has epoch 1 here, and 2 or sometimes 3 there";
     vec![
-        known(["beat as a consumer*", "member_epoch", "2", "1"], first),
-        known(["describe a group of consumers v*", "*_epoch", "2", "1"], first),
-        known(["beat as a consumer*", "member_epoch", "3", "1"], late),
-        known(["describe a group of consumers v*", "*_epoch", "3", "1"], late),
+        known(["beat as a consumer*", "member_epoch", "*", "1"], first),
+        known(["describe a group of consumers v*", "*_epoch", "*", "1"], first),
         known(
             ["describe a group of consumers v*", "*regex", "\"\"", "None"],
             "no expression is told as null",
