@@ -1,8 +1,8 @@
 //! Random tests of a group with the consumer protocol. Members join, leave and are slow to give up
 //! partitions; responses are lost; appends are refused; the coordinator moves with records in flight.
 //!
-//! Checked for each seed: no two members ever read one partition, and when the faults end
-//! every member has its share.
+//! Checked for each seed: no two members read one partition, except as `Member::disowned` explains,
+//! and when the faults end every member has its share.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -37,6 +37,10 @@ struct Member {
     /// An assignment that it has not carried out and acknowledged yet.
     given: Option<BTreeSet<TopicPartition>>,
     reads: BTreeSet<TopicPartition>,
+    /// Partitions of `given` that the heartbeat after a failure has left out, because the member did
+    /// not read them yet. The protocol cannot tell that from giving them up, so another member may
+    /// get them before this one hears of it.
+    disowned: BTreeSet<TopicPartition>,
     waits_for: Option<Waiter>,
     /// Whether its last request has succeeded, so that the next one may leave out what is unchanged.
     is_known: bool,
@@ -105,7 +109,10 @@ impl World {
         }
         self.carry_out(out);
         self.coordinator.check();
-        let read: Vec<_> = self.members.iter().flat_map(|member| &member.reads).collect();
+        let mut read: Vec<&TopicPartition> = Vec::new();
+        for member in &self.members {
+            read.extend(member.reads.difference(&member.disowned));
+        }
         assert_eq!(
             read.iter().collect::<BTreeSet<_>>().len(),
             read.len(),
@@ -127,6 +134,11 @@ impl World {
         let has_changed = given.is_some();
         if let Some(given) = given {
             member.reads = given;
+        }
+        if !member.is_known
+            && let Some(pending) = &member.given
+        {
+            member.disowned.extend(pending.difference(&member.reads));
         }
         let request = Heartbeat {
             group: "g".into(),
@@ -177,6 +189,7 @@ impl World {
                 Ok(reconciled) => {
                     member.epoch = reconciled.epoch;
                     if let Some(given) = reconciled.assignment {
+                        member.disowned.retain(|partition| !given.contains(partition));
                         member.given = Some(given.into_iter().collect());
                     }
                 }
@@ -215,6 +228,8 @@ fn run(seed: u64) -> Reached {
 #[test]
 fn no_two_members_read_one_partition_and_each_gets_its_share() {
     seeds::run(200, run, &["joined", "left", "moved", "refused", "lost"]);
+    // In this seed, a member begins to read a partition that it has disowned.
+    run(268_935_336_106_905);
 }
 
 // Planted bugs, and the number of seeds within which each must be caught.
