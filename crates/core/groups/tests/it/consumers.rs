@@ -39,7 +39,7 @@ struct Member {
     reads: BTreeSet<TopicPartition>,
     /// Partitions of `given` that the heartbeat after a failure has left out, because the member did
     /// not read them yet. The protocol cannot tell that from giving them up, so another member may
-    /// get them before this one hears of it.
+    /// get them before this one gets its next assignment.
     disowned: BTreeSet<TopicPartition>,
     waits_for: Option<Waiter>,
     /// Whether its last request has succeeded, so that the next one may leave out what is unchanged.
