@@ -18,10 +18,15 @@ pub fn add_own(broker: &Arc<Broker>, severity: Severity, message: String) {
     add(broker, vec![Event { node: Some(node), ..event }]);
 }
 
-/// Adds events. Readers continue after a metadata version, so the events belong to the next one,
-/// which an empty command creates.
+/// Adds events. Readers continue after a metadata version, so the events belong to the next one.
 pub fn add(broker: &Arc<Broker>, events: Vec<Event>) {
     broker.node_events.add(events);
+    request_next_version(broker);
+}
+
+/// Creates a metadata version with an empty command, because a quiet cluster may not get one for
+/// days.
+pub fn request_next_version(broker: &Arc<Broker>) {
     let broker = Arc::clone(broker);
     tokio::spawn(async move {
         // Without a leader of the metadata quorum the events come with the next version.

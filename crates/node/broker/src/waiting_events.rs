@@ -23,6 +23,10 @@ impl NodeEvents {
         events
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.0.lock().is_empty()
+    }
+
     pub(crate) fn add(&self, events: Vec<Event>) {
         let mut waiting = self.0.lock();
         let room = WAITING_MAX.saturating_sub(waiting.len());

@@ -18,7 +18,7 @@ use std::{sync::Arc, time::Duration};
 
 use tokio::time::{Instant, sleep, sleep_until};
 use walrus_admin_api::event::{Event, Folded, Seen, Severity};
-use walrus_broker::controller::monitor;
+use walrus_broker::{controller::monitor, node_events};
 use walrus_diagnosis::changes::elected;
 use walrus_host::spawn_blocking;
 use walrus_metadata::{Metadata, Topic};
@@ -46,6 +46,11 @@ pub async fn run(operator: Arc<Operator>) {
     let mut views = operator.broker.raft.watch();
     let mut leadership = operator.broker.raft.leadership();
     let mut known = Arc::clone(&views.borrow_and_update());
+    // Other tasks add events while the node starts. The version that they have requested may be
+    // applied already, and only a later one hands the events to this task.
+    if !operator.broker.node_events.is_empty() {
+        node_events::request_next_version(&operator.broker);
+    }
     let began = Arc::clone(&known);
     let now = operator.broker.clock.now();
     let past = spawn_blocking(move || derive::past(&began, now)).await;
