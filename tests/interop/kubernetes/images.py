@@ -73,8 +73,10 @@ def layer_with(programs: list[Path]) -> bytes:
     files["bin/sh"] = Path(str(shutil.which("dash")))
     files["bin/getent"] = Path(str(shutil.which("getent")))
     for program in list(files.values()):
-        for library in re.findall(r"(/\S+) \(0x", run("ldd", program)):
-            files[library.lstrip("/")] = Path(library)
+        for name, library in re.findall(r"(?:(\S+) => )?(/\S+) \(0x", run("ldd", program)):
+            # The image has no ld.so.cache, so a library must be in a directory that the loader always searches.
+            # The loader itself has no name, and keeps its path.
+            files[f"lib/{name}" if name else library.lstrip("/")] = Path(library)
     files["bin/busybox"] = busybox
     layer = io.BytesIO()
     with tarfile.open(fileobj=layer, mode="w", dereference=True) as archive:
