@@ -31,6 +31,10 @@ const MEMBERS_MAX: usize = 20;
 const CLIENTS: usize = 8;
 /// Members that each client tries to be.
 const JOINS: usize = 100;
+/// With this version of JoinGroup, a client first gets a member id, and then joins with it.
+const WITH_ID: i16 = 7;
+/// With this version, the first request makes the client a member.
+const WITHOUT_ID: i16 = 3;
 
 fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
@@ -64,6 +68,16 @@ fn join_request(name: &str, member: &StrBytes) -> JoinGroupRequest {
         .with_rebalance_timeout_ms(6_000)
 }
 
+/// Whether an error code sends the client to look for the coordinator again.
+fn is_elsewhere(code: i16) -> bool {
+    let elsewhere = [
+        ResponseError::NotCoordinator,
+        ResponseError::CoordinatorNotAvailable,
+        ResponseError::CoordinatorLoadInProgress,
+    ];
+    elsewhere.map(|error| error.code()).contains(&code)
+}
+
 /// Joins until whoever coordinates answers: on a busy machine that may be another one meanwhile.
 fn join(
     cluster: &Cluster,
@@ -71,15 +85,10 @@ fn join(
     name: &str,
     member: &StrBytes,
 ) -> Result<JoinGroupResponse> {
-    let elsewhere = [
-        ResponseError::NotCoordinator,
-        ResponseError::CoordinatorNotAvailable,
-        ResponseError::CoordinatorLoadInProgress,
-    ];
     let deadline = Instant::now() + PATIENCE;
     loop {
-        let joined = client.ask(7, &join_request(name, member))?;
-        if !elsewhere.map(|error| error.code()).contains(&joined.error_code) {
+        let joined = client.ask(WITH_ID, &join_request(name, member))?;
+        if !is_elsewhere(joined.error_code) {
             return Ok(joined);
         }
         ensure!(Instant::now() < deadline, "nobody coordinates: {joined:?}");
@@ -87,26 +96,38 @@ fn join(
     }
 }
 
-/// A client that becomes as many members as it can and says nothing more. Its joins are answered
-/// when the group is ready, in their order, so they are sent all before one is read.
-fn storm(cluster: &Cluster, name: &str) -> Result<BTreeMap<i16, usize>> {
-    let (_, mut client) = to_coordinator(cluster, name)?;
-    let mut ids = Vec::new();
-    for _ in 0..JOINS {
-        let given = join(cluster, &mut client, name, &StrBytes::default())?;
-        let expected = [ResponseError::MemberIdRequired, ResponseError::GroupMaxSizeReached];
-        ensure!(expected.map(|error| error.code()).contains(&given.error_code), "{given:?}");
-        ids.push(given.member_id);
+/// The error codes for [`JOINS`] joins of new members. Joins are answered when the group is ready, in
+/// their order, so they are all sent before one is read.
+fn join_many(cluster: &Cluster, name: &str, version: i16) -> Result<Vec<i16>> {
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        let (_, mut client) = to_coordinator(cluster, name)?;
+        for _ in 0..JOINS {
+            client.send(version, &join_request(name, &StrBytes::default()))?;
+        }
+        let mut codes = Vec::new();
+        for _ in 0..JOINS {
+            codes.push(client.answer::<JoinGroupRequest>(version)?.error_code);
+        }
+        if !codes.iter().copied().any(is_elsewhere) {
+            return Ok(codes);
+        }
+        ensure!(Instant::now() < deadline, "nobody coordinates: {codes:?}");
     }
-    for id in &ids {
-        client.send(7, &join_request(name, id))?;
+}
+
+/// A client that takes member ids without using them, becomes as many members as it can, and says
+/// nothing more. It joins without the ids, because an id expires after the session timeout, and on a
+/// busy machine a client that floods the node waits that long for its turns.
+fn storm(cluster: &Cluster, name: &str) -> Result<Vec<i16>> {
+    let expected = [ResponseError::MemberIdRequired, ResponseError::GroupMaxSizeReached];
+    for code in join_many(cluster, name, WITH_ID)? {
+        ensure!(
+            expected.map(|error| error.code()).contains(&code),
+            "asked for an id: error {code}"
+        );
     }
-    let mut answers = BTreeMap::new();
-    for _ in &ids {
-        let answer: JoinGroupResponse = client.answer::<JoinGroupRequest>(7)?;
-        *answers.entry(answer.error_code).or_insert(0) += 1;
-    }
-    Ok(answers)
+    join_many(cluster, name, WITHOUT_ID)
 }
 
 /// Many storm at once; how often each answer was given to their joins.
@@ -116,8 +137,8 @@ fn all_storm(cluster: &Cluster) -> Result<BTreeMap<i16, usize>> {
             (0..CLIENTS).map(|_| scope.spawn(|| storm(cluster, "storm"))).collect();
         let mut stormed = BTreeMap::new();
         for storm in storming {
-            for (code, count) in storm.join().expect("no panic")? {
-                *stormed.entry(code).or_insert(0) += count;
+            for code in storm.join().expect("no panic")? {
+                *stormed.entry(code).or_insert(0) += 1;
             }
         }
         Ok(stormed)
@@ -184,7 +205,7 @@ fn a_storm_of_joins_and_a_flood_of_commits_cost_a_producer_nothing() -> Result<(
     })?;
     println!("joins by answer {stormed:?}; floods (last acked, refused) {flooded:?}");
     let full = ResponseError::GroupMaxSizeReached.code();
-    ensure!(stormed.get(&full).is_some_and(|refused| *refused > 0), "nobody met the limit");
+    ensure!(stormed.contains_key(&full), "nobody met the limit: {stormed:?}");
     for (n, (acked, _)) in flooded.iter().enumerate() {
         let name = format!("flood-{n}");
         let (_, mut client) = to_coordinator(&cluster, &name)?;
