@@ -10,6 +10,8 @@ from cases import HERE, java
 from warming import COMPILING_MAX, compiling_s
 
 ROUNDS, WARM_ROUNDS_MAX = 3, 200
+#: The members and the partitions of each row of the table.
+ROWS = [(members, partitions) for members in (10, 1, 100) for partitions in (6, 1)]
 
 
 def cpu_s(nodes):
@@ -25,7 +27,7 @@ def client(scene):
     return lambda *words: print(*words, file=process.stdin), lambda: next(results)
 
 
-def run(scene):
+def run(scene, rows):
     both = [scene.enter_context(kind(scene.folder / kind.name)) for kind in (cluster.KafkaCluster, cluster.WalrusCluster)]
     send, read = client(scene)
 
@@ -50,7 +52,7 @@ def run(scene):
 
     print("  members, partitions: acknowledged records/s, µs of the brokers for each, p99 in ms, share of the compiler;"
           " Kafka, then Walrus")
-    for members, partitions in [(members, partitions) for members in (10, 1, 100) for partitions in (6, 1)]:
+    for members, partitions in rows:
         for nodes in both:
             send("join", nodes.bootstrap, members, partitions)
         # Kafka is warmed last, because its JVM compiles again after an idle time.
