@@ -9,7 +9,9 @@ from collections.abc import Iterator
 
 #: perf and strace must have attached to every thread before a round begins.
 ATTACH_S = 1
-ALLOCATING = ("mi_malloc_aligned", "mi_zalloc_aligned", "mi_realloc_aligned")
+#: What the crate mimalloc calls. A processor has four breakpoints, so two rare kinds of allocation are not counted:
+#: zeroed ones over 1 KiB, and those with an unusual alignment.
+ALLOCATING = ("mi_wmalloc_small", "mi_wzalloc_small", "mi_malloc", "mi_realloc")
 
 
 @contextlib.contextmanager
@@ -35,3 +37,10 @@ def allocation_events(pid: int) -> str:
     if missing := [name for name in ALLOCATING if name not in addresses]:
         raise RuntimeError(f"{program} lacks the symbols {missing}; use a walrusd that is not stripped")
     return ",".join(f"mem:{start + int(addresses[name], 16):#x}:x" for name in ALLOCATING)
+
+
+def check_allocations(of_request: float) -> None:
+    """Fails if the breakpoints have missed the allocator. Each request allocates when it is decoded."""
+    if of_request < 1:
+        raise RuntimeError(f"perf counted {of_request:.2f} allocations for a request; "
+                           f"see whether the crate mimalloc still calls {ALLOCATING}")
