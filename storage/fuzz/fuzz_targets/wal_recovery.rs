@@ -1,7 +1,7 @@
 //! Opens a WAL with damaged files: this must return an error or a working log, and must not
 //! allocate much more memory than the files have.
 //!
-//! `cargo +nightly fuzz run wal_recovery -- -rss_limit_mb=256 -max_total_time=60`
+//! `RUSTC_BOOTSTRAP=1 cargo fuzz run wal_recovery -- -rss_limit_mb=256 -max_total_time=60`
 
 #![no_main]
 

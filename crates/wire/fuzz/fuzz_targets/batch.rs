@@ -1,6 +1,6 @@
 //! Any bytes as a batch: checks and records never panic, and nothing outgrows its cap.
 //!
-//! `cargo +nightly fuzz run batch` in `crates/wire`. The header's fields that would refuse
+//! `RUSTC_BOOTSTRAP=1 cargo fuzz run batch` in `crates/wire`. The header's fields that would refuse
 //! almost everything, its length and magic, are put right first, so that the records are reached.
 //! A plain test runs the same for a second: `damaged_batches_never_panic_or_exceed_the_limit`.
 

@@ -1,6 +1,6 @@
 //! Any bytes as a frame: what is accepted was decoded within the stated memory.
 //!
-//! `cargo +nightly fuzz run frame` in `crates/wire`. A plain test runs the same for a second:
+//! `RUSTC_BOOTSTRAP=1 cargo fuzz run frame` in `crates/wire`. A plain test runs the same for a second:
 //! `random_frames_are_refused_or_decoded_in_bounded_memory`.
 
 #![no_main]
