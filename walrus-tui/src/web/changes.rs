@@ -7,7 +7,7 @@ use std::{
 };
 
 use hyper::StatusCode;
-use maud::Markup;
+use maud::Html;
 use walrus_admin_api::{ApiError, Code};
 use walrusctl::actions::{self, FieldKind, Values};
 
@@ -52,7 +52,7 @@ impl<'a> Step<'a> {
         Self { visitor, app, back }
     }
 
-    fn page(&self, status: StatusCode, body: &Markup) -> Response {
+    fn page(&self, status: StatusCode, body: &Html) -> Response {
         Response::html(status, html::page(&Frame::still(&self.app, &self.back, self.visitor), body))
     }
 

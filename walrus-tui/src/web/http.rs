@@ -3,7 +3,7 @@
 use std::{fs::File, net::IpAddr};
 
 use hyper::{HeaderMap, Method, StatusCode, Uri};
-use maud::Markup;
+use maud::Html;
 
 /// A request that has arrived whole.
 #[derive(Debug)]
@@ -111,7 +111,7 @@ impl Response {
         Self { status, headers, body: Body::Text(text.into()) }
     }
 
-    pub(super) fn html(status: StatusCode, page: Markup) -> Self {
+    pub(super) fn html(status: StatusCode, page: Html) -> Self {
         Self::of(status, "text/html", page)
     }
 

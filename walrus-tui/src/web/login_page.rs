@@ -1,6 +1,6 @@
 //! Writes the login page.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use walrus_admin_api::{login::Whoami, printable};
 
 use super::{address::Address, html::document, http::url};
@@ -19,7 +19,7 @@ pub(super) struct LoginPage<'a> {
     pub(super) whoami: Option<&'a Whoami>,
 }
 
-pub(super) fn page(page: &LoginPage<'_>) -> Markup {
+pub(super) fn page(page: &LoginPage<'_>) -> Html {
     let LoginPage { back, user, has_provider, failure, advice, whoami } = page;
     let body = html! {
         main.alone {
@@ -48,7 +48,7 @@ pub(super) fn page(page: &LoginPage<'_>) -> Markup {
 }
 
 /// What an administrator needs to know to give the role.
-fn without_role(whoami: &Whoami) -> Markup {
+fn without_role(whoami: &Whoami) -> Html {
     let facts = whoami.facts().into_iter().filter(|(label, _)| *label != "ACLs");
     let notes = whoami.notes.iter().map(|note| ("note", note.clone()));
     let principal = if whoami.token.is_some() { "Group:NAME" } else { "USER" };

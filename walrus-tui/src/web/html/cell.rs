@@ -1,6 +1,6 @@
 //! Writes a cell of a view.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use walrus_admin_api::printable;
 
 use super::Frame;
@@ -23,7 +23,7 @@ pub(super) const fn class(tone: Tone) -> &'static str {
     }
 }
 
-pub(super) fn cell(frame: &Frame<'_>, cell: &Cell) -> Markup {
+pub(super) fn cell(frame: &Frame<'_>, cell: &Cell) -> Html {
     html! {
         @match cell.link.as_ref().filter(|_| !cell.text.is_empty()) {
             Some(link) => a.(class(cell.tone)) href=(frame.address.to(link.as_ref().clone())) { (content(cell)) },
@@ -32,7 +32,7 @@ pub(super) fn cell(frame: &Frame<'_>, cell: &Cell) -> Markup {
     }
 }
 
-fn content(cell: &Cell) -> Markup {
+fn content(cell: &Cell) -> Html {
     let text = printable(&cell.text);
     html! {
         @if let Some(level) = cell.sign() {
@@ -59,7 +59,7 @@ fn content(cell: &Cell) -> Markup {
     }
 }
 
-fn stack(label: &str, layers: &[Layer]) -> Markup {
+fn stack(label: &str, layers: &[Layer]) -> Html {
     let percent = |share: f32| format!("{:.1}%", share * 100.0);
     let starts =
         layers.iter().scan(0.0, |sum, layer| Some(std::mem::replace(sum, *sum + layer.share)));

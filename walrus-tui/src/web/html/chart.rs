@@ -1,6 +1,6 @@
 //! Writes a chart as SVG. Its labels are HTML, so that they do not stretch with it.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use walrus_admin_api::printable;
 
 use super::{Frame, cell::class};
@@ -19,7 +19,7 @@ const HEIGHT: f32 = 100.0;
 /// A column of a curve, with the heights of its lower and its upper edge.
 type Edge = (usize, f32, f32);
 
-pub(super) fn chart(frame: &Frame<'_>, title: &str, chart: &Chart<'_>) -> Markup {
+pub(super) fn chart(frame: &Frame<'_>, title: &str, chart: &Chart<'_>) -> Html {
     let columns = chart.steps.map_or(COLUMNS, |steps| steps.count.into());
     let sampled = chart.sampled(columns);
     let middle = |column: usize| format!("{:.1}%", (column as f32 + 0.5) * 100.0 / columns as f32);
@@ -87,7 +87,7 @@ pub(super) fn chart(frame: &Frame<'_>, title: &str, chart: &Chart<'_>) -> Markup
 
 /// Covers the plot, and opens its highest point. For a click, the script puts in the time under the
 /// pointer.
-fn link(frame: &Frame<'_>, title: &str, chart: &Chart<'_>, sampled: &Sampled) -> Markup {
+fn link(frame: &Frame<'_>, title: &str, chart: &Chart<'_>, sampled: &Sampled) -> Html {
     let place = Location::Moment(Moment { of: chart.of.clone(), at: chart.peak(sampled) });
     let address = Address { at: String::new(), ..frame.address.to(place) };
     html! {

@@ -1,6 +1,6 @@
 //! Writes the form of an action.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use walrus_admin_api::printable;
 use walrusctl::actions::{Field, FieldKind};
 
@@ -25,7 +25,7 @@ pub(crate) fn name_input(field: &Field) -> String {
     format!("name.{}", field.id)
 }
 
-pub(crate) fn form(model: &Model, form: &Form, back: &Address) -> Markup {
+pub(crate) fn form(model: &Model, form: &Form, back: &Address) -> Html {
     let action = form.action;
     let is_common = |(at, field): &(usize, &Field)| {
         let is_used = form.value(&field.id).is_some() || form.mistake_in(field).is_some();
@@ -54,7 +54,7 @@ pub(crate) fn form(model: &Model, form: &Form, back: &Address) -> Markup {
 }
 
 /// The values of a form as hidden inputs, for the way back from its plan. They lack a password.
-pub(crate) fn hidden(form: &Form) -> Markup {
+pub(crate) fn hidden(form: &Form) -> Html {
     html! {
         input type="hidden" name="command" value=(form.action.name);
         @for row in form.rows.iter().filter(|row| row.field.kind != FieldKind::Password) {
@@ -64,7 +64,7 @@ pub(crate) fn hidden(form: &Form) -> Markup {
     }
 }
 
-fn field(model: &Model, form: &Form, field: &Field) -> Markup {
+fn field(model: &Model, form: &Form, field: &Field) -> Html {
     let rows = form.rows.iter().enumerate().filter(|(_, row)| row.field == field);
     let rows: Vec<(usize, &Row)> = rows.collect();
     let label = html! {
@@ -88,7 +88,7 @@ fn field(model: &Model, form: &Form, field: &Field) -> Markup {
 }
 
 /// The inputs of the row with the index `at`.
-fn inputs(model: &Model, form: &Form, at: usize, row: &Row) -> Markup {
+fn inputs(model: &Model, form: &Form, at: usize, row: &Row) -> Html {
     let field = row.field;
     let id = format!("input-{at}");
     let name = value_input(field);
@@ -147,7 +147,7 @@ fn inputs(model: &Model, form: &Form, at: usize, row: &Row) -> Markup {
     }
 }
 
-fn choices(model: &Model, form: &Form, at: usize, input: Input) -> Markup {
+fn choices(model: &Model, form: &Form, at: usize, input: Input) -> Html {
     let kind = if input == Input::Name { "names" } else { "values" };
     html! {
         datalist id={ (kind) "-" (at) } {

@@ -1,6 +1,6 @@
 //! Writes the pages that ask something: commands, the editor, plans, and their results.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use uuid::Uuid;
 use walrus_admin_api::{ApiError, LastResort, plan::Danger, printable, printable_lines};
 
@@ -20,7 +20,7 @@ pub(in crate::web) fn plan_url(command: &str, back: &Address) -> String {
 }
 
 /// A page for somebody who is not let in, or is lost.
-pub(in crate::web) fn notice(title: &str, sentence: &str) -> Markup {
+pub(in crate::web) fn notice(title: &str, sentence: &str) -> Html {
     let body = html! {
         main.alone { .panel { h1 { (title) } p { (sentence) } p { a href="/" { "Go to the overview" } } } }
     };
@@ -28,7 +28,7 @@ pub(in crate::web) fn notice(title: &str, sentence: &str) -> Markup {
 }
 
 /// Each match with its URL.
-pub(in crate::web) fn matches(typed: &str, found: &[(String, Match)]) -> Markup {
+pub(in crate::web) fn matches(typed: &str, found: &[(String, Match)]) -> Html {
     html! {
         .heading { h1 { "Matches for " (printable(typed)) } }
         .panel {
@@ -49,7 +49,7 @@ pub(in crate::web) fn matches(typed: &str, found: &[(String, Match)]) -> Markup 
     }
 }
 
-fn buttons(submit: Option<(&str, &str)>, back: &Address) -> Markup {
+fn buttons(submit: Option<(&str, &str)>, back: &Address) -> Html {
     html! {
         input type="hidden" name="back" value=(back);
         .buttons {
@@ -60,7 +60,7 @@ fn buttons(submit: Option<(&str, &str)>, back: &Address) -> Markup {
 }
 
 /// Asks for the rest of a command. Unless it `is_beginning`, the user has sent it as it is.
-pub(in crate::web) fn command(typed: &str, is_beginning: bool, back: &Address) -> Markup {
+pub(in crate::web) fn command(typed: &str, is_beginning: bool, back: &Address) -> Html {
     let verb = Verb::of(typed);
     let title = match verb {
         Some(Verb::View(view)) => view.what,
@@ -78,14 +78,14 @@ pub(in crate::web) fn command(typed: &str, is_beginning: bool, back: &Address) -
     }
 }
 
-fn draft_fields(draft: &Draft) -> Markup {
+fn draft_fields(draft: &Draft) -> Html {
     html! {
         input type="hidden" name="of" value=(draft.of);
         input type="hidden" name="original" value=(draft.original);
     }
 }
 
-pub(in crate::web) fn editor(draft: &Draft, mistakes: &[String], back: &Address) -> Markup {
+pub(in crate::web) fn editor(draft: &Draft, mistakes: &[String], back: &Address) -> Html {
     html! {
         form.panel.form method="post" action="/edit" {
             h1 { "Edit " (printable(&draft.of.to_string())) }
@@ -114,7 +114,7 @@ pub(in crate::web) struct PendingPlan<'a> {
     pub(in crate::web) cluster: Option<&'a str>,
 }
 
-pub(in crate::web) fn plan(plan: &PendingPlan<'_>, back: &Address) -> Markup {
+pub(in crate::web) fn plan(plan: &PendingPlan<'_>, back: &Address) -> Html {
     let Proposal { verb, subject, notes, preview, details, command, .. } = plan.proposal;
     let class = if preview.danger == Danger::Severe { "danger" } else { "primary" };
     html! {
@@ -160,7 +160,7 @@ pub(in crate::web) fn plan(plan: &PendingPlan<'_>, back: &Address) -> Markup {
     }
 }
 
-fn error(why: &ApiError) -> Markup {
+fn error(why: &ApiError) -> Html {
     html! {
         p.error role="alert" { (printable(&why.message)) }
         @if let Some(hint) = &why.hint { p { span.dim { "next: " } (printable(hint)) } }
@@ -170,14 +170,14 @@ fn error(why: &ApiError) -> Markup {
     }
 }
 
-pub(in crate::web) fn refused(why: &ApiError, back: &Address) -> Markup {
+pub(in crate::web) fn refused(why: &ApiError, back: &Address) -> Html {
     // Without a response from the cluster the change may have been made.
     let title =
         if why.code.status() >= 500 { "The cluster has not confirmed this" } else { "Rejected" };
     html! { .panel.form data-level="error" { h1 { (title) } (error(why)) (buttons(None, back)) } }
 }
 
-pub(in crate::web) fn done(outcome: &Outcome, back: &Address, journal: Option<&Address>) -> Markup {
+pub(in crate::web) fn done(outcome: &Outcome, back: &Address, journal: Option<&Address>) -> Html {
     let text = outcome.text.trim_end().trim_start_matches("done: ");
     html! {
         .panel.form data-level="info" {
@@ -198,7 +198,7 @@ pub(in crate::web) fn done(outcome: &Outcome, back: &Address, journal: Option<&A
     }
 }
 
-pub(in crate::web) fn bundle(back: &Address) -> Markup {
+pub(in crate::web) fn bundle(back: &Address) -> Html {
     html! {
         form.panel.form method="post" action="/bundle" {
             h1 { "Download a bundle" }

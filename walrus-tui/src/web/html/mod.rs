@@ -15,7 +15,7 @@ pub(super) mod screen;
 mod table;
 mod topic;
 
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 use walrus_admin_api::printable;
 
 pub(super) use self::table::PAGE_ROWS;
@@ -60,7 +60,7 @@ impl<'a> Frame<'a> {
     }
 }
 
-pub(super) fn document(title: &str, body: &Markup) -> Markup {
+pub(super) fn document(title: &str, body: &Html) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -78,7 +78,7 @@ pub(super) fn document(title: &str, body: &Markup) -> Markup {
 }
 
 /// A page with the header and the tabs.
-pub(super) fn page(frame: &Frame<'_>, main: &Markup) -> Markup {
+pub(super) fn page(frame: &Frame<'_>, main: &Html) -> Html {
     let pace = match frame.pace {
         Pace::Never => "never",
         Pace::Live => "live",
@@ -108,7 +108,7 @@ pub(super) fn page(frame: &Frame<'_>, main: &Markup) -> Markup {
     document(&title, &body)
 }
 
-fn top(frame: &Frame<'_>) -> Markup {
+fn top(frame: &Frame<'_>) -> Html {
     let app = frame.app;
     let verdict = verdict::verdict(&app.model, app.now);
     let home = frame.address.to(Location::Screen(Screen::Overview));
@@ -143,7 +143,7 @@ fn top(frame: &Frame<'_>) -> Markup {
 }
 
 /// The name of the cluster, which opens the list of the others if there are any.
-fn cluster(frame: &Frame<'_>) -> Markup {
+fn cluster(frame: &Frame<'_>) -> Html {
     let app = frame.app;
     let name = printable(status::cluster_name(app).unwrap_or_default());
     let screen = Address::of(Location::Screen(app.screen()));
@@ -167,7 +167,7 @@ fn cluster(frame: &Frame<'_>) -> Markup {
     }
 }
 
-fn tabs(frame: &Frame<'_>) -> Markup {
+fn tabs(frame: &Frame<'_>) -> Html {
     let current = frame.app.screen();
     let (tabs, current_tab) = frame.app.tabs();
     let screens = tabs[current_tab].screens;
@@ -196,7 +196,7 @@ fn tabs(frame: &Frame<'_>) -> Markup {
 }
 
 /// The line that marks a production cluster or a Kafka cluster, with the button that unlocks it.
-fn lock(frame: &Frame<'_>) -> Markup {
+fn lock(frame: &Frame<'_>) -> Html {
     let app = frame.app;
     let is_shut = app.guard.is_shut(app.clock());
     let is_kafka = app.kind().is_kafka();

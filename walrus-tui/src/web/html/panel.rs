@@ -1,6 +1,6 @@
 //! Writes the panels of a page.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use walrus_admin_api::{LastResort, printable};
 
 use super::{Frame, cell::cell, chart, pictures, record::record, table, topic};
@@ -9,7 +9,7 @@ use crate::{
     view::{Block, Cell, Content, Line, Page, Panel, Shape},
 };
 
-pub(super) fn page(frame: &Frame<'_>, page: &Page<'_>) -> Markup {
+pub(super) fn page(frame: &Frame<'_>, page: &Page<'_>) -> Html {
     html! {
         @for block in page {
             @match block {
@@ -23,7 +23,7 @@ pub(super) fn page(frame: &Frame<'_>, page: &Page<'_>) -> Markup {
     }
 }
 
-fn panel(frame: &Frame<'_>, panel: &Panel<'_>) -> Markup {
+fn panel(frame: &Frame<'_>, panel: &Panel<'_>) -> Html {
     html! {
         .panel data-level=[panel.level.map(|level| level.name())] {
             h2 {
@@ -45,7 +45,7 @@ fn panel(frame: &Frame<'_>, panel: &Panel<'_>) -> Markup {
     }
 }
 
-fn line(frame: &Frame<'_>, line: &Line) -> Markup {
+fn line(frame: &Frame<'_>, line: &Line) -> Html {
     html! {
         .line.nested[line.is_nested].fact[!line.label.is_empty()].code[line.cell.shape == Shape::Code] {
             @if !line.label.is_empty() { span.label { (line.label) } }

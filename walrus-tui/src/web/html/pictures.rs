@@ -1,6 +1,6 @@
 //! Writes the flow of data, the lanes of segments or terms, and the map of partitions.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use walrus_admin_api::printable;
 
 use super::{
@@ -22,7 +22,7 @@ const CHARACTER_PARTS: usize = 9;
 /// In pixels. The row of the labels, each lane and the row of the times have this height.
 const ROW: usize = 28;
 
-pub(super) fn flow(frame: &Frame<'_>, streams: &[Stream]) -> Markup {
+pub(super) fn flow(frame: &Frame<'_>, streams: &[Stream]) -> Html {
     html! {
         ol.flow {
             @for stream in streams {
@@ -48,7 +48,7 @@ pub(super) fn flow(frame: &Frame<'_>, streams: &[Stream]) -> Markup {
     }
 }
 
-pub(super) fn lanes(frame: &Frame<'_>, lanes: &Lanes) -> Markup {
+pub(super) fn lanes(frame: &Frame<'_>, lanes: &Lanes) -> Html {
     let mut spans = Vec::new();
     let mut x = 0;
     // A time is left out if it would touch the one before it.
@@ -77,7 +77,7 @@ pub(super) fn lanes(frame: &Frame<'_>, lanes: &Lanes) -> Markup {
     }
 }
 
-fn span(lanes: &Lanes, span: &Span, x: usize, width: usize, has_time: bool) -> Markup {
+fn span(lanes: &Lanes, span: &Span, x: usize, width: usize, has_time: bool) -> Html {
     let percent = |parts: usize| format!("{:.1}%", parts as f32 * 100.0 / PARTS as f32);
     let label = format!("{} {}", span.label.text, printable(&span.reason));
     let has_room = label.len() * CHARACTER_PARTS < width;
@@ -102,7 +102,7 @@ fn span(lanes: &Lanes, span: &Span, x: usize, width: usize, has_time: bool) -> M
 }
 
 /// The list below the map has the same links, for the keyboard and for screen readers.
-pub(super) fn map(frame: &Frame<'_>, fields: &[Field<'_>]) -> Markup {
+pub(super) fn map(frame: &Frame<'_>, fields: &[Field<'_>]) -> Html {
     html! {
         .map aria-hidden="true" {
             @for field in fields {

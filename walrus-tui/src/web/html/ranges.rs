@@ -1,6 +1,6 @@
 //! Writes the choice of the charts' range, and the links that lead from a moment to its neighbours.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::Frame;
 use crate::{
@@ -15,7 +15,7 @@ use crate::{
 /// The nodes keep snapshots for this time.
 const SNAPSHOTS_KEPT_MS: u64 = 86_400_000;
 
-pub(super) fn choices(frame: &Frame<'_>) -> Markup {
+pub(super) fn choices(frame: &Frame<'_>) -> Html {
     let app = frame.app;
     let is_moment = matches!(app.place(), Location::Moment(_));
     html! {
@@ -32,7 +32,7 @@ pub(super) fn choices(frame: &Frame<'_>) -> Markup {
     }
 }
 
-fn around(frame: &Frame<'_>, moment: &Moment) -> Markup {
+fn around(frame: &Frame<'_>, moment: &Moment) -> Html {
     let app = frame.app;
     let beside = |way| {
         let at = app.beside_moment(moment, way);

@@ -1,6 +1,6 @@
 //! Writes one record: its key, headers and schema, and its value as a tree that folds.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::Frame;
 use crate::{
@@ -19,7 +19,7 @@ const LINE_MAX: usize = 1 << 20;
 /// An object or an array inside the value is folded at first if it has more members.
 const UNFOLDED_MEMBERS_MAX: usize = 20;
 
-pub(super) fn record(frame: &Frame<'_>, item: &Item, format: Format) -> Markup {
+pub(super) fn record(frame: &Frame<'_>, item: &Item, format: Format) -> Html {
     let name = format!("{}/{}", item.partition, item.offset);
     let shown = frame.address.selecting(Some(name.clone()));
     html! {
@@ -56,7 +56,7 @@ fn schema_link(payload: &Payload) -> Option<Link> {
     Some(Link { row: label.version.map(|version| version.to_string()), ..place.into() })
 }
 
-fn node(node: &Node<'_>) -> Markup {
+fn node(node: &Node<'_>) -> Html {
     let name = html! { @if let Some(name) = node.name() { span.name { (name) } ": " } };
     if !node.can_fold() {
         return html! { div { (name) span class=(class(node.kind)) { (node.text()) } } };

@@ -1,7 +1,7 @@
 //! Writes a screen with what stands above its panels: its title, the time, the filter, the search
 //! for records, and the actions for the selected row.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use walrus_admin_api::{finding::ObjectKind, printable, printable_lines};
 use walrus_types::{TimestampMs, time::Utc};
 
@@ -25,7 +25,7 @@ const STEPS: [(i64, &str); 4] =
     [(-60, "1 min back"), (-10, "10 s back"), (10, "10 s on"), (60, "1 min on")];
 
 /// `is_selected` is false if the address names a row that the list lacks.
-pub(in crate::web) fn body(frame: &Frame<'_>, is_selected: bool) -> Markup {
+pub(in crate::web) fn body(frame: &Frame<'_>, is_selected: bool) -> Html {
     html! {
         (heading(frame))
         @if !is_selected {
@@ -37,7 +37,7 @@ pub(in crate::web) fn body(frame: &Frame<'_>, is_selected: bool) -> Markup {
 }
 
 /// The same with a message instead of the panels.
-pub(in crate::web) fn message(frame: &Frame<'_>, why: &str) -> Markup {
+pub(in crate::web) fn message(frame: &Frame<'_>, why: &str) -> Html {
     html! {
         (heading(frame))
         .tools { (search(frame)) }
@@ -45,7 +45,7 @@ pub(in crate::web) fn message(frame: &Frame<'_>, why: &str) -> Markup {
     }
 }
 
-fn heading(frame: &Frame<'_>) -> Markup {
+fn heading(frame: &Frame<'_>) -> Html {
     let place = &frame.address.link.place;
     let kind = frame.app.kind();
     let mut path = Vec::new();
@@ -72,7 +72,7 @@ fn heading(frame: &Frame<'_>) -> Markup {
 }
 
 /// The fields of the page that a form keeps.
-fn kept(address: &Address, without: &[&str]) -> Markup {
+fn kept(address: &Address, without: &[&str]) -> Html {
     html! {
         @for (name, value) in address.fields() {
             @if !value.is_empty() && !without.contains(&name) { input type="hidden" name=(name) value=(value); }
@@ -80,7 +80,7 @@ fn kept(address: &Address, without: &[&str]) -> Markup {
     }
 }
 
-fn time(frame: &Frame<'_>) -> Markup {
+fn time(frame: &Frame<'_>) -> Html {
     let address = frame.address;
     let is_past = frame.app.past.is_some();
     let shown = frame.app.wall();
@@ -106,7 +106,7 @@ fn time(frame: &Frame<'_>) -> Markup {
     }
 }
 
-fn filter(frame: &Frame<'_>) -> Markup {
+fn filter(frame: &Frame<'_>) -> Html {
     let address = frame.address;
     let Some(listing) = frame.app.listing() else { return html! {} };
     let toggle = match (listing, address.shows_all) {
@@ -153,7 +153,7 @@ fn checksum(items: &[MenuItem]) -> u64 {
     crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32Iscsi, commands.as_bytes())
 }
 
-fn actions(frame: &Frame<'_>) -> Markup {
+fn actions(frame: &Frame<'_>) -> Html {
     let app = frame.app;
     let address = frame.address;
     let has_selection = !matches!(
@@ -237,7 +237,7 @@ fn stories(frame: &Frame<'_>, has_selection: bool) -> Vec<(Location, &'static st
     all
 }
 
-fn action(item: &MenuItem, back: &Address) -> Markup {
+fn action(item: &MenuItem, back: &Address) -> Html {
     let Some(command) = item.command() else { return html! {} };
     let url = forms::plan_url(&command, back);
     let creates = command.ends_with(" create ");

@@ -1,6 +1,6 @@
 //! Writes a table, a page of rows at a time.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use walrus_admin_api::printable;
 
 use super::{Frame, cell::cell};
@@ -16,7 +16,7 @@ pub(in crate::web) const PAGE_ROWS: usize = 50;
 const MINOR_RANK: u8 = 2;
 const LEAST_RANK: u8 = 5;
 
-pub(super) fn table(frame: &Frame<'_>, title: &str, table: &Table<'_>) -> Markup {
+pub(super) fn table(frame: &Frame<'_>, title: &str, table: &Table<'_>) -> Html {
     if table.rows == 0 {
         return html! { p.empty { (table.empty) } };
     }
@@ -56,7 +56,7 @@ fn classes(column: &Column) -> String {
     format!("{side}{rank}{}", if column.grows { " grows" } else { "" })
 }
 
-fn heading(frame: &Frame<'_>, column: &Column, is_list: bool) -> Markup {
+fn heading(frame: &Frame<'_>, column: &Column, is_list: bool) -> Html {
     let listing = frame.app.listing().filter(|_| is_list);
     let Some((listing, order)) =
         listing.and_then(|listing| Some((listing, listing.order_of(&column.title)?)))
@@ -77,7 +77,7 @@ fn heading(frame: &Frame<'_>, column: &Column, is_list: bool) -> Markup {
     }
 }
 
-fn row(frame: &Frame<'_>, table: &Table<'_>, row: usize, chosen: Option<usize>) -> Markup {
+fn row(frame: &Frame<'_>, table: &Table<'_>, row: usize, chosen: Option<usize>) -> Html {
     html! {
         tr.chosen[chosen == Some(row)] {
             @if chosen.is_some() {
@@ -95,7 +95,7 @@ fn row(frame: &Frame<'_>, table: &Table<'_>, row: usize, chosen: Option<usize>) 
     }
 }
 
-fn pager(address: &Address, page: usize, pages: usize) -> Markup {
+fn pager(address: &Address, page: usize, pages: usize) -> Html {
     let to = |page| Address { page: Some(page), ..address.selecting(None) };
     html! {
         nav.pager aria-label="Pages of the list" {

@@ -1,6 +1,6 @@
 //! Writes what stands above the panels of a topic: its tabs, and the tools for its records.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use walrus_admin_api::{finding::count, printable};
 
 use super::{Frame, PAGE_ROWS};
@@ -16,7 +16,7 @@ use crate::{
 /// The times that the fields of the time range suggest.
 const TIMES: [&str; 4] = ["5m", "1h", "1d", "7d"];
 
-pub(super) fn tabs(frame: &Frame<'_>) -> Markup {
+pub(super) fn tabs(frame: &Frame<'_>) -> Html {
     let place = &frame.address.link.place;
     let topic = match place {
         Location::Records(name) => Some(name.topic.as_str()),
@@ -36,7 +36,7 @@ pub(super) fn tabs(frame: &Frame<'_>) -> Markup {
 }
 
 /// The search of a page with records. It leads to the records of the topic.
-pub(super) fn search(frame: &Frame<'_>) -> Markup {
+pub(super) fn search(frame: &Frame<'_>) -> Html {
     let address = frame.address;
     if frame.app.past.is_some() || frame.is_recording {
         return html! {};
@@ -76,7 +76,7 @@ pub(super) fn search(frame: &Frame<'_>) -> Markup {
 }
 
 /// What stands below the list of records: the way to further ones, and the download.
-pub(super) fn below_records(frame: &Frame<'_>) -> Markup {
+pub(super) fn below_records(frame: &Frame<'_>) -> Html {
     let Some(records) = &frame.app.records else { return html! {} };
     let address = frame.address;
     let at_offset = |offset: i64| {

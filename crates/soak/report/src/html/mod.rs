@@ -1,6 +1,6 @@
 //! The report as a self-contained HTML page, without scripts, fonts or network requests.
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use walrus_admin_api::printable_lines;
 use walrus_playbook::verdict::{Budget, Finding, Outcome};
 
@@ -28,7 +28,7 @@ pub(crate) fn page(report: &Report) -> String {
                 meta name="color-scheme" content="light dark";
                 title { (report.playbook) ": " (outcome(report.outcome)) }
                 link rel="icon" href="data:,";
-                style { (PreEscaped(STYLE)) }
+                style { (Html::from_already_escaped_const(STYLE)) }
             }
             body { (body(report)) }
         }
@@ -36,7 +36,7 @@ pub(crate) fn page(report: &Report) -> String {
     printable_lines(&page.into_string()).into_owned()
 }
 
-fn body(report: &Report) -> Markup {
+fn body(report: &Report) -> Html {
     html! {
         main {
             (verdict(report))
@@ -71,12 +71,12 @@ const fn look(outcome: Option<Outcome>) -> (&'static str, &'static str) {
     }
 }
 
-fn badge(of: Option<Outcome>, text: &str) -> Markup {
+fn badge(of: Option<Outcome>, text: &str) -> Html {
     let (sign, class) = look(of);
     html! { span.badge.(class) { span aria-hidden="true" { (sign) " " } (text) } }
 }
 
-fn verdict(report: &Report) -> Markup {
+fn verdict(report: &Report) -> Html {
     let (_, class) = look(report.outcome);
     html! {
         header.verdict.(class) {
@@ -93,11 +93,11 @@ fn verdict(report: &Report) -> Markup {
 }
 
 /// A number with its name and a comment.
-fn tile(name: &str, value: &str, more: &str) -> Markup {
+fn tile(name: &str, value: &str, more: &str) -> Html {
     html! { div { dt { (name) } dd { strong { (value) } span { (more) } } } }
 }
 
-fn tiles(report: &Report) -> Markup {
+fn tiles(report: &Report) -> Html {
     let totals = &report.totals;
     let budgets = report.verdict.iter().flat_map(|verdict| &verdict.budgets);
     let budget = |name: &str| budgets.clone().find(|budget| budget.name == name);
@@ -124,7 +124,7 @@ fn tiles(report: &Report) -> Markup {
     }
 }
 
-fn found(finding: &Finding) -> Markup {
+fn found(finding: &Finding) -> Html {
     let (_, class) = look(Some(finding.outcome));
     html! {
         article.finding.(class) {

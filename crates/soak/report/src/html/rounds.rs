@@ -1,12 +1,12 @@
 //! Tables of a playbook with rounds: the pairs of feature and event, and each round.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use walrus_playbook::verdict::Outcome;
 
 use super::{badge, tables::table};
 use crate::{report::Report, words::outcome};
 
-pub(super) fn section(report: &Report) -> Markup {
+pub(super) fn section(report: &Report) -> Html {
     let Some(verdict) = report.verdict.as_ref().filter(|verdict| !verdict.rounds.is_empty()) else {
         return html! {};
     };

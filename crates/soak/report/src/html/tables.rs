@@ -1,7 +1,7 @@
 //! Tables: invariants and budgets, workloads, faults, events in the cluster, and facts about the
 //! run.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use walrus_playbook::verdict::{Budget, Outcome};
 
 use super::badge;
@@ -15,7 +15,7 @@ use crate::{
 const MANY: usize = 12;
 
 /// A table with its own scroll bars if it is too wide or too long.
-pub(super) fn table(name: &str, head: &[&str], rows: &Markup) -> Markup {
+pub(super) fn table(name: &str, head: &[&str], rows: &Html) -> Html {
     html! {
         div.scroll role="region" aria-label=(name) tabindex="0" {
             table {
@@ -27,7 +27,7 @@ pub(super) fn table(name: &str, head: &[&str], rows: &Markup) -> Markup {
 }
 
 /// Invariants and budgets.
-pub(super) fn invariants_and_budgets(report: &Report) -> Markup {
+pub(super) fn invariants_and_budgets(report: &Report) -> Html {
     let Some(verdict) = &report.verdict else { return html! {} };
     let invariants =
         verdict.invariants.iter().filter(|invariant| invariant.wanted || invariant.broken > 0);
@@ -60,7 +60,7 @@ pub(super) fn invariants_and_budgets(report: &Report) -> Markup {
     }
 }
 
-fn held(outcome: Outcome) -> Markup {
+fn held(outcome: Outcome) -> Html {
     let text = match outcome {
         Outcome::Pass => "held",
         Outcome::NotProven => "not proven",
@@ -73,7 +73,7 @@ fn value(budget: &Budget, value: Option<u64>) -> String {
     value.map_or_else(|| "–".to_owned(), |value| amount(value, budget.unit))
 }
 
-pub(super) fn workloads(report: &Report) -> Markup {
+pub(super) fn workloads(report: &Report) -> Html {
     let rows = html! {
         @for workload in &report.workloads {
             tr {
@@ -115,7 +115,7 @@ pub(super) fn workloads(report: &Report) -> Markup {
 }
 
 /// All faults, and with many faults a summary by kind.
-pub(super) fn faults(report: &Report) -> Markup {
+pub(super) fn faults(report: &Report) -> Html {
     let rows = html! { @for fault in &report.faults { (fault_row(fault)) } };
     let kinds = html! { @for kind in &report.kinds { (kind_row(kind)) } };
     html! {
@@ -134,7 +134,7 @@ pub(super) fn faults(report: &Report) -> Markup {
     }
 }
 
-fn kind_row(kind: &Kind) -> Markup {
+fn kind_row(kind: &Kind) -> Html {
     let after = |ms: Option<u64>| ms.map_or_else(|| "–".to_owned(), span);
     html! {
         tr {
@@ -147,7 +147,7 @@ fn kind_row(kind: &Kind) -> Markup {
     }
 }
 
-fn fault_row(fault: &Fault) -> Markup {
+fn fault_row(fault: &Fault) -> Html {
     let is_idle = fault.failed.is_some() || fault.took_effect_ms.is_none();
     let lasted = fault.ended_ms.map(|end| span(end.saturating_sub(fault.began_ms)));
     html! {
@@ -166,7 +166,7 @@ fn fault_row(fault: &Fault) -> Markup {
 }
 
 /// Events in the cluster, and notes of the runner.
-pub(super) fn cluster(report: &Report) -> Markup {
+pub(super) fn cluster(report: &Report) -> Html {
     let value =
         |name: &str, count| if name.contains("bytes") { bytes(count) } else { whole(count) };
     let rows = html! {
@@ -194,7 +194,7 @@ pub(super) fn cluster(report: &Report) -> Markup {
 }
 
 /// Facts about the run, and the command that repeats it.
-pub(super) fn about(report: &Report) -> Markup {
+pub(super) fn about(report: &Report) -> Html {
     let fact = |name: &str, value: Option<String>| {
         html! { @if let Some(value) = value { dt { (name) } dd { (value) } } }
     };

@@ -1,6 +1,6 @@
 //! The timeline: phases, faults, and plots of rates, latencies and pauses.
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 
 use crate::{
     axis::Scale,
@@ -11,7 +11,7 @@ use crate::{
     words::{clock, micros, short, span},
 };
 
-pub(super) fn section(report: &Report) -> Markup {
+pub(super) fn section(report: &Report) -> Html {
     let points = report.points.at_most(usize::MAX);
     let reads = points.iter().any(|(_, point)| point.reading.max > 0);
     let bands: Vec<(u64, u64)> = report.faults.iter().map(|fault| felt(report, fault)).collect();
@@ -53,7 +53,7 @@ fn place(report: &Report, from: u64, to: u64) -> String {
 
 /// Phases, and the faults of each kind. Hidden from screen readers, as the table of faults has the
 /// same content.
-fn lanes(report: &Report) -> Markup {
+fn lanes(report: &Report) -> Html {
     let ends = report.phases.iter().skip(1).map(|next| next.at_ms).chain([report.lasted_ms]);
     html! {
         div.lanes aria-hidden="true" {
@@ -93,7 +93,7 @@ struct Figure<'a> {
 }
 
 impl Plots<'_> {
-    fn rate(&self) -> Markup {
+    fn rate(&self) -> Html {
         let slowest = self.points.iter().min_by_key(|(_, point)| point.acked.least);
         let fastest =
             self.points.iter().map(|(_, point)| point.acked.most).max().unwrap_or_default();
@@ -124,7 +124,7 @@ impl Plots<'_> {
         })
     }
 
-    fn latency(&self, title: &str, budget: &str, side: fn(&Point) -> Latency) -> Markup {
+    fn latency(&self, title: &str, budget: &str, side: fn(&Point) -> Latency) -> Html {
         let Some((t, worst)) = self.points.iter().max_by_key(|(_, point)| side(point).p99) else {
             return html! {};
         };
@@ -150,7 +150,7 @@ impl Plots<'_> {
         })
     }
 
-    fn pause(&self) -> Markup {
+    fn pause(&self) -> Html {
         let longest = self.report.totals.longest_pause;
         let when = self.when(longest.at_ms.saturating_sub(longest.ms), longest.at_ms);
         let words = match longest.ms {
@@ -189,7 +189,7 @@ impl Plots<'_> {
     }
 
     /// A plot for each screen size, of which CSS shows one.
-    fn figure(&self, figure: &Figure<'_>, marks: impl Fn(&[(u64, Point)]) -> Vec<Mark>) -> Markup {
+    fn figure(&self, figure: &Figure<'_>, marks: impl Fn(&[(u64, Point)]) -> Vec<Mark>) -> Html {
         let scale = figure.scale;
         let budget = figure.budget;
         let end = self.report.lasted_ms;
@@ -208,7 +208,7 @@ impl Plots<'_> {
                     @let plot = Plot { scale, end, marks, budget, bands: self.bands };
                     svg.plot.(size.class) xmlns="http://www.w3.org/2000/svg" viewBox={ "0 0 " (size.width * 2) " " (size.height * 2) }
                         role="img" aria-label={ (figure.title) ". " (figure.words) } {
-                        (PreEscaped(plot.draw(size)))
+                        (Html::from_already_escaped(plot.draw(size)))
                     }
                 }
             }
