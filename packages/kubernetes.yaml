@@ -214,7 +214,7 @@ spec:
                     app.kubernetes.io/instance: walrus
       initContainers:
         - name: service
-          image: "distributed-walrus-node:0.5.0"
+          image: "distributed-walrus-node:0.6.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -252,7 +252,7 @@ spec:
             - {name: data, mountPath: /var/lib/walrus}
       containers:
         - name: walrusd
-          image: "distributed-walrus-node:0.5.0"
+          image: "distributed-walrus-node:0.6.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:

@@ -26,7 +26,8 @@ pub const V0_1: Release = Release { commit: "3c7d4d6", peer_port_base: 21_000 };
 pub const V0_2: Release = Release { commit: "28823c9", peer_port_base: 36_000 };
 pub const V0_3: Release = Release { commit: "a1e9986d", peer_port_base: 36_000 };
 pub const V0_4: Release = Release { commit: "f0fddb46", peer_port_base: 36_000 };
-pub const ALL: [Release; 4] = [V0_1, V0_2, V0_3, V0_4];
+pub const V0_5: Release = Release { commit: "f784320f", peer_port_base: 36_000 };
+pub const ALL: [Release; 5] = [V0_1, V0_2, V0_3, V0_4, V0_5];
 
 impl Release {
     /// The path of one of its files.

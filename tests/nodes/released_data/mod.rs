@@ -3,6 +3,7 @@
 
 mod contents;
 mod level4;
+mod level5;
 
 use std::{path::Path, time::UNIX_EPOCH};
 
@@ -19,7 +20,7 @@ use walrus_tests::{
     clocks::Clocks,
     command, folder,
     lab::{self, Lab},
-    released::{Release, V0_1, V0_2, V0_3, V0_4},
+    released::{Release, V0_1, V0_2, V0_3, V0_4, V0_5},
     text::TextClient,
 };
 
@@ -138,6 +139,12 @@ fn directories_of_version_0_4_open_whole_and_can_be_written_to() -> Result<()> {
     in_own_network(|| check_directories(V0_4))
 }
 
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn directories_of_version_0_5_open_whole_and_can_be_written_to() -> Result<()> {
+    in_own_network(|| check_directories(V0_5))
+}
+
 fn check_features(release: Release) -> Result<()> {
     let data = Data::unpack(release, "features")?;
     let cluster = data.start(NodeSettings::default())?;
@@ -177,12 +184,18 @@ fn transactions_compacted_topics_and_users_of_version_0_4_open_whole() -> Result
 
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
+fn transactions_compacted_topics_and_users_of_version_0_5_open_whole() -> Result<()> {
+    in_own_network(|| check_features(V0_5))
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
 fn the_bucket_of_each_version_is_restored_whole() -> Result<()> {
-    for release in [V0_2, V0_3, V0_4] {
+    for release in [V0_2, V0_3, V0_4, V0_5] {
         let data = Data::unpack(release, "bucket")?;
         check_user(&data.restore().context(release.commit)?)?;
     }
-    for release in [V0_3, V0_4] {
+    for release in [V0_3, V0_4, V0_5] {
         Data::unpack(release, "manifests")?.restore().context(release.commit)?;
     }
     Ok(())
@@ -191,7 +204,7 @@ fn the_bucket_of_each_version_is_restored_whole() -> Result<()> {
 #[test]
 #[ignore = "takes seconds: .ci/run runs it"]
 fn two_disks_of_each_version_open_whole() -> Result<()> {
-    for release in [V0_3, V0_4] {
+    for release in [V0_3, V0_4, V0_5] {
         let data = Data::unpack(release, "disks")?;
         let second = data.path().join("disk2");
         let settings = NodeSettings::with(&format!("storage: {{ more-data-dirs: [{second:?}] }}"));
@@ -227,6 +240,12 @@ fn schemas_queues_settings_and_mirrors_of_version_0_3_open_whole() -> Result<()>
 #[ignore = "takes seconds: .ci/run runs it"]
 fn schemas_queues_settings_and_mirrors_of_version_0_4_open_whole() -> Result<()> {
     in_own_network(|| check_level_3(V0_4))
+}
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn schemas_queues_settings_and_mirrors_of_version_0_5_open_whole() -> Result<()> {
+    in_own_network(|| check_level_3(V0_5))
 }
 
 fn check_level_3(release: Release) -> Result<()> {
@@ -269,6 +288,7 @@ fn the_console_plays_the_recording_and_the_bundle_of_released_versions() -> Resu
         (V0_2.file("console.rec"), "orders"),
         (V0_3.file("bundle"), "jobs"),
         (V0_4.file("bundle"), "jobs"),
+        (V0_5.file("bundle"), "jobs"),
     ] {
         let mut console = command("walrus-tui")?;
         console.arg("replay").arg(&file).args(["--once", "--screen", "topics", "-o", "text"]);
