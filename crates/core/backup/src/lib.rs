@@ -5,8 +5,9 @@
 //! [`names`] has the layout of the bucket. [`object`], [`tail`], [`manifest`] and [`footer`] have the
 //! formats. [`upload`] decides which node uploads a segment, [`sweep`] what is deleted, [`restore`]
 //! what comes back, and [`follow`] what a read-only cluster takes over. [`exposure`] computes the age
-//! of the records that only nodes have.
+//! of the records that only nodes have, and [`behind`] says when that is too much.
 
+pub mod behind;
 pub mod exposure;
 pub mod follow;
 pub mod footer;

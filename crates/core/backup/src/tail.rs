@@ -5,8 +5,9 @@ use serde::{Deserialize, Serialize};
 use walrus_metadata::{Metadata, Segment as Link};
 use walrus_types::{NodeId, Offset, SegmentId};
 
-/// The most batches in a tail. A partition that gets more between two tails waits for its seal.
-pub const TAIL_BYTES_MAX: u64 = 64 << 20;
+/// A tail takes no further batches once it has this many bytes, because it is built in memory. The
+/// next tail then follows early.
+pub const TAIL_BYTES_FULL: u64 = 16 << 20;
 
 /// Consecutive batches of one segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -85,7 +85,8 @@ impl Section for BucketConfig {
                 "bucket.upload-mib-per-second",
                 "Maximum MiB per second that the node uploads; 0: 1.5 times what it stores, at \
                  least 32",
-                "The default catches up after an outage, and leaves the disk to producers.",
+                "The default catches up after an outage, and leaves the disk to producers. A backlog \
+                 of the newest records goes out at the same rate, in addition.",
                 whole(upload_mib_per_second, 0..=1_000_000),
             ),
             Setting::new(

@@ -47,3 +47,21 @@ fn adding_the_same_bucket_again_has_nothing_to_do() -> Result<()> {
     }
     fails(&world.ctl(&format!("bucket add {}-new", world.url()))?, "bucket replace")
 }
+
+#[test]
+#[ignore = "takes seconds: .ci/run runs it"]
+fn a_backlog_that_fills_several_tails_reaches_the_bucket_without_a_seal() -> Result<()> {
+    let directory = folder()?;
+    // Only the first tail is due within the test, so the others must follow it early.
+    let settings = NodeSettings::with("bucket: { tail-ms: 3600000 }");
+    let node = Node::start(&directory.path().join("data"), settings)?;
+    let record = "x".repeat(500_000) + "\n";
+    tool::say(&node, "produce orders", &record.repeat(140))?.text()?;
+
+    let url = format!("file://{}", directory.path().join("bucket").display());
+    tool::done(&node, &format!("bucket add {url}"))?;
+    tool::until_said(&node, "bucket status", ALL_UPLOADED)?;
+    let plan = tool::say(&node, &format!("cluster restore {url} --plan -o json"), "")?.json()?;
+    ensure!(super::ends(&plan, "orders").iter().sum::<i64>() == 140, "{plan}");
+    Ok(())
+}

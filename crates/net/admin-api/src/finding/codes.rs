@@ -227,6 +227,11 @@ codes! {
             means "the node cannot use the [bucket](bucket.md): the backup falls behind, and \
                 segments stay on the disks",
             remedy "`walrusctl bucket check` shows the cause";
+        BackupBehind = "backup_behind", "warning",
+            means "uploads do not fail, but for a minute the [bucket](bucket.md) has lacked \
+                records that are over a minute older than `bucket.tail-ms`. A restore would lose them",
+            remedy "`walrusctl bucket status` shows whether the node catches up. If not, give it \
+                more bandwidth to the store, or add nodes";
         ShortOfCopies = "short_of_copies", "warning",
             means "segments have fewer copies than the running nodes could hold",
             remedy "start the named nodes, or wait: [repair](zones.md#when-a-node-is-away)";

@@ -1,13 +1,15 @@
 //! Findings that only the node itself can see.
 
+use std::time::Duration;
+
 use walrus_admin_api::{
-    bucket::UnreadableSegment,
+    bucket::{Exposed, UnreadableSegment},
     disk::{DiskState, NodeDisk},
     finding::{Finding, FindingCode, count, critical, note, warning},
     in_shell,
     topic::listed,
 };
-use walrus_types::NodeId;
+use walrus_types::{NodeId, time::short_span};
 
 pub fn certificate_refused(id: NodeId, why: &str, next: &str) -> Finding {
     warning(
@@ -41,6 +43,15 @@ pub fn unreachable(id: NodeId, address: &str, leads: u32) -> Finding {
     }
     critical(CODE, id, format!("{what}, and it still leads {}", count(leads, "partition")))
         .next(next)
+}
+
+/// The uploads of `id` do not keep up. `oldest` is the topic that is furthest behind.
+pub fn backup_behind(id: NodeId, oldest: &Exposed) -> Finding {
+    let age = short_span(Duration::from_secs(oldest.age_ms / 1_000));
+    let topic = &oldest.topic;
+    let what = format!("the backup of {id} is behind: a restore would lose up to {age} of {topic}");
+    warning(FindingCode::BackupBehind, id, what)
+        .next("see whether it catches up: walrusctl bucket status")
 }
 
 /// Segments that cannot be read from the bucket. `all` has the worst one first.

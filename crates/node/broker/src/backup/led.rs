@@ -10,7 +10,10 @@ use std::{
 use tokio::time::sleep;
 use tracing::debug;
 use walrus_admin_parts::bucket::{EXPOSED_MAX, Exposed};
-use walrus_backup::exposure::{Exposure, Missing};
+use walrus_backup::{
+    behind::Behind,
+    exposure::{Exposure, Missing},
+};
 use walrus_controller::retention::{self, Keep};
 use walrus_host::spawn_blocking;
 use walrus_metadata::{BucketChange, Chain, Command, Prune, Sealed};
@@ -36,20 +39,26 @@ struct Look {
     to_load: Vec<(TopicView, i32)>,
     /// Open segments of unloaded partitions without readable records. Each is read only once.
     empty: BTreeSet<SegmentId>,
+    /// The topic with the oldest record that the bucket lacks.
+    oldest: Option<Exposed>,
 }
 
 pub(super) async fn run(backup: &Backup<'_>) {
     let broker = backup.broker;
     let mut exposures = BTreeMap::new();
     let mut empty = BTreeSet::new();
+    let mut behind = Behind::default();
     loop {
         let looks = Arc::clone(broker);
         let sent = broker.bucket.sent.lock().clone();
         let look = spawn_blocking(move || look(&looks, exposures, &sent, &empty));
         let Ok(found) = look.await else { return };
-        let Look { drops, prunes, to_load, .. } = found;
+        let Look { drops, prunes, to_load, oldest, .. } = found;
         exposures = found.exposures;
         empty = found.empty;
+        let age_ms = oldest.as_ref().map_or(0, |oldest| oldest.age_ms);
+        let is_behind = behind.note(age_ms, broker.config.bucket.tail_ms, broker.clock.uptime());
+        *broker.bucket.behind.lock() = if is_behind { oldest } else { None };
         for (topic, index) in to_load {
             // The next look finds the partition again if it cannot be loaded.
             drop(broker.partition(&topic, index).await);
@@ -136,6 +145,7 @@ fn look(
     }
     exposed.sort_by_key(|exposure| std::cmp::Reverse(exposure.age_ms));
     exposed.truncate(EXPOSED_MAX);
+    look.oldest = exposed.first().cloned();
     broker.bucket.count(|view| (view.exposed, view.lag_bytes) = (exposed, lag_bytes));
     look.drops.truncate(DROPS_MAX);
     look

@@ -75,13 +75,13 @@ pub(super) async fn run(backup: &Backup<'_>) {
     }
 }
 
-fn stored_bytes(broker: &Broker) -> u64 {
+pub(super) fn stored_bytes(broker: &Broker) -> u64 {
     let stats = broker.store.stats();
     stats.wal.bytes + stats.direct.bytes
 }
 
 /// The limit of uploads, after the node has stored `bytes` in the time `within`.
-fn rate(broker: &Broker, bytes: u64, within: Duration) -> u64 {
+pub(super) fn rate(broker: &Broker, bytes: u64, within: Duration) -> u64 {
     let metadata = broker.metadata();
     let set = metadata.node_config(broker.identity.node, UPLOAD_RATE_CONFIG);
     // The greatest number is Kafka's default, which tools write for "not set".

@@ -20,7 +20,7 @@ use std::{
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use walrus_admin_parts::bucket::BucketView;
+use walrus_admin_parts::bucket::{BucketView, Exposed};
 use walrus_backup::names::ObjectName;
 use walrus_bucket::{Access, Bucket, Counts, Url};
 use walrus_config::Config;
@@ -80,6 +80,8 @@ pub struct ClusterBucket {
     pub(crate) is_compared: tokio::sync::Mutex<bool>,
     /// For each partition that this broker leads.
     pub(crate) sent: Mutex<BTreeMap<TopicPartition, Sent>>,
+    /// The topic with the oldest record that the bucket lacks, while the backup is behind.
+    pub(crate) behind: Mutex<Option<Exposed>>,
     /// For partitions of `__consumer_offsets`: where a rewritten state begins and ends. The log
     /// before it is deleted when the bucket has it.
     pub rewritten: Mutex<BTreeMap<TopicPartition, (Offset, Offset)>>,
@@ -101,6 +103,7 @@ impl ClusterBucket {
             problems: Mutex::default(),
             is_compared: tokio::sync::Mutex::default(),
             sent: Mutex::default(),
+            behind: Mutex::default(),
             rewritten: Mutex::default(),
         })
     }
@@ -132,6 +135,7 @@ impl ClusterBucket {
     pub(crate) fn forget_writes(&self) {
         self.problems.lock().clear();
         self.sent.lock().clear();
+        *self.behind.lock() = None;
     }
 
     pub fn count(&self, change: impl FnOnce(&mut BucketView)) {
@@ -155,6 +159,11 @@ impl ClusterBucket {
     /// Why this broker cannot use the bucket now.
     pub fn problem(&self) -> Option<String> {
         self.problems.lock().values().next().cloned()
+    }
+
+    /// The topic whose backup is furthest behind, unless [`Self::problem`] explains that.
+    pub fn behind(&self) -> Option<Exposed> {
+        if self.problem().is_some() { None } else { self.behind.lock().clone() }
     }
 
     /// `None` if the cluster has no bucket.

@@ -180,5 +180,8 @@ fn findings(operator: &Operator) -> Vec<Finding> {
         all.extend(operator.reach.findings(broker));
     }
     all.extend(reported::unreadable(broker.identity.node, &broker.bucket.unreadable_segments()));
+    if let Some(oldest) = broker.bucket.behind() {
+        all.push(reported::backup_behind(broker.identity.node, &oldest));
+    }
     all
 }
