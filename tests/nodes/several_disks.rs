@@ -334,3 +334,24 @@ fn a_disk_that_the_list_has_forgotten_is_found_in_its_copy_or_reported_as_failed
     ensure!(disks(cluster.node(1))?.iter().any(is_back), "{:?}", disks(cluster.node(1))?);
     Ok(())
 }
+
+#[test]
+#[ignore = "has faults: .ci/run runs it"]
+fn the_logs_stay_when_the_disk_that_they_lie_on_is_removed() -> Result<()> {
+    let folder = folder()?;
+    let [data, second] = ["data", "second"].map(|name| folder.path().join(name));
+    let mut cluster = Cluster::of(Node::start(&data, settings(folder.path(), ""))?);
+    cluster.node_mut(1).terminate()?;
+    cluster.node_mut(1).configure(settings(folder.path(), &format!("wal-dir: {second:?}")));
+    cluster.node_mut(1).restart()?;
+    let load = Load::with_rate(&cluster.client(), "t", 1, 600)?;
+    change(&cluster, "drain --wait 1", &second)?;
+    eventually("the removal", || change(&cluster, "remove 1", &second))?;
+    refused(&cluster, "add 1", &second, "has this node's write-ahead logs")?;
+
+    load.goes_on("after the removal")?;
+    cluster.node_mut(1).kill()?;
+    cluster.node_mut(1).restart()?;
+    load.verify(&cluster.client())?;
+    Ok(())
+}

@@ -103,6 +103,12 @@ use crate::{
 /// The usual directory of the write-ahead log, in that of its store.
 pub const WAL_FOLDER: &str = "wal";
 
+/// Whether a store makes a directory of this name in its own.
+pub fn is_store_folder(name: &str) -> bool {
+    let fixed = [WAL_FOLDER, segment::path::PRUNED, quarantine::FOLDER, kept_migration::FOLDER];
+    fixed.contains(&name) || segment::path::parse_topic(name).is_some()
+}
+
 /// The record store. Clones share it.
 #[derive(Debug, Clone)]
 pub struct Store {

@@ -43,13 +43,13 @@ use std::{
 };
 
 pub use self::left::LeftFile;
-pub(super) use self::unmigrated::Unmigrated;
 use self::{
     copy::Copier,
     names::{KeptFile, if_found},
     pieces::Recovery,
     ring::InRing,
 };
+pub(super) use self::{names::FOLDER, unmigrated::Unmigrated};
 use super::{
     lost_entries,
     recovery::{Damage, Recovered},

@@ -7,7 +7,7 @@ use std::{
 
 use crate::disk::Disk;
 
-const DIRECTORY: &str = "kept";
+pub(crate) const FOLDER: &str = "kept";
 /// The name of an empty file begins with this, and ends with the greatest id that 0.4.0 has used.
 const LAST_ID: &str = "last-id-";
 /// A file that is being written, until it is flushed and renamed.
@@ -72,7 +72,7 @@ impl KeptFile {
 
 /// The directory of the kept files of the store in `dir`.
 pub(super) fn directory(dir: &Path) -> PathBuf {
-    dir.join(DIRECTORY)
+    dir.join(FOLDER)
 }
 
 /// The kept files of the store in `dir`, oldest first; `None` if it has no directory for them.

@@ -22,7 +22,7 @@ use crate::{
     planted,
 };
 
-const NAME: &str = "quarantine";
+pub(crate) const FOLDER: &str = "quarantine";
 /// The file to which a copy is written before it becomes an entry.
 const UNFINISHED: &str = "unfinished";
 
@@ -152,7 +152,7 @@ impl Quarantine {
     }
 
     fn dir(&self) -> PathBuf {
-        self.store_dir.join(NAME)
+        self.store_dir.join(FOLDER)
     }
 
     fn description_path(&self, id: QuarantineId) -> PathBuf {

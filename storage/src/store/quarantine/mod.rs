@@ -20,7 +20,7 @@ mod read;
 
 use std::{io, sync::Arc};
 
-pub(crate) use self::directory::Quarantine;
+pub(crate) use self::directory::{FOLDER, Quarantine};
 pub use self::{
     entry::{QuarantineContent, QuarantineId, QuarantineNote, QuarantineReason, Quarantined},
     put::QuarantineError,

@@ -122,7 +122,7 @@ pub(crate) fn sweep(broker: &Broker) {
 }
 
 fn sweep_missing_topic(broker: &Broker, metadata: &Metadata, id: TopicId) -> io::Result<()> {
-    if !deletion::is_deleted(metadata, id) {
+    if !deletion::is_deleted(metadata, id) || broker.disks.is_log(id) {
         return Ok(());
     }
     Branch::StartRemovesTopic.reached();

@@ -11,10 +11,11 @@ use walrus_metadata::{Feature, Metadata};
 use walrus_types::{ReplicaId, text::listed};
 
 use super::{
-    DiskError, Disks, Locks, has_empty_quarantine,
+    DiskError, Disks, Locks,
+    delete::delete,
+    has_empty_quarantine,
     list::{Entry, absolute},
     lost::only_replicas,
-    open::delete,
 };
 
 impl From<DiskError> for ApiError {

@@ -9,6 +9,7 @@
 
 mod change;
 mod cordon;
+mod delete;
 pub mod keeper;
 pub mod list;
 mod lost;
@@ -32,6 +33,7 @@ use walrus_storage::{
     segment::StoreFailed,
     store::{Damage, Member, Store, StoreConfig, Stores},
 };
+use walrus_types::TopicId;
 
 use self::list::List;
 pub use self::{
@@ -111,6 +113,12 @@ impl Disks {
     pub fn waits_for_level(&self) -> bool {
         let storage = &self.site.config.storage;
         !self.site.is_allowed && (storage.wal_dir.is_some() || !storage.more_data_dirs.is_empty())
+    }
+
+    /// Whether this directory of a store is a write-ahead log. Both are named by an id, and
+    /// `storage.wal-dir` may be the path of a disk.
+    pub(crate) fn is_log(&self, topic: TopicId) -> bool {
+        self.known.lock().list.disks.iter().any(|entry| entry.id == topic.0)
     }
 
     /// The memory for batches, of all disks together.

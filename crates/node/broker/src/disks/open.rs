@@ -10,7 +10,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use tracing::{error, info, warn};
+use tracing::{error, info};
 use walrus_admin_parts::disk::DISKS_MAX;
 use walrus_config::{Config, StorageConfig};
 use walrus_host::{
@@ -27,6 +27,7 @@ use walrus_types::StorageId;
 
 use super::{
     DiskError, Disks, Known, Locks, Site,
+    delete::{delete, delete_own_files},
     list::{Entry, List, absolute, id_in, with_next_step},
 };
 use crate::{
@@ -141,6 +142,14 @@ impl Disks {
             number.ok_or_else(|| DiskError(format!("a node has {DISKS_MAX} disks at most")))?;
         let mut entry = Entry::new(number, random::uuid(), path.into());
         let (own, wal) = self.site.folders(&entry);
+        let mut logs = self.list().disks.into_iter().filter_map(|listed| listed.wal);
+        if logs.any(|log| log.parent().is_some_and(|parent| is_same(parent, &own))) {
+            return Err(DiskError(format!(
+                "{} has this node's write-ahead logs (storage.wal-dir); to store segments on the \
+                 same device, add another directory of it",
+                own.display()
+            )));
+        }
         make_dir(&own)?;
         let lock = data_dir::hold(&own)?;
         // A disk that was never in the list has no log yet.
@@ -242,7 +251,7 @@ impl Site {
 
     /// Prepares the place of a new log. What is there is from a move that a crash has ended.
     fn make_wal(&self, entry: &Entry, wal: &Path) -> Result<(), DiskError> {
-        remove_dir(wal).map_err(failed("delete", wal))?;
+        delete_own_files(wal).map_err(failed("delete", wal))?;
         let (own, _) = self.folders(entry);
         if wal == own.join(WAL_FOLDER) {
             // The list is about to name this place, and a crash must not bring an old log back.
@@ -302,21 +311,6 @@ impl Site {
         self.holes.lock().extend(holes.cloned());
         store.erase_wal();
         Ok((store, opened.wal.backend))
-    }
-}
-
-/// Removes a directory with its contents, if it exists.
-fn remove_dir(dir: &Path) -> io::Result<()> {
-    match fs::remove_dir_all(dir) {
-        Err(why) if why.kind() == io::ErrorKind::NotFound => Ok(()),
-        removed => removed,
-    }
-}
-
-/// Deletes a directory that the list does not name any more.
-pub(super) fn delete(folder: &Path) {
-    if let Err(why) = remove_dir(folder) {
-        warn!(folder = %folder.display(), %why, "cannot delete a directory that is no longer used; it may hold records, so delete it by hand");
     }
 }
 
