@@ -19,12 +19,12 @@ use openraft::{
 };
 use parking_lot::Mutex;
 use tokio::{
-    sync::{Mutex as AsyncMutex, Notify},
+    sync::{Mutex as AsyncMutex, Notify, watch},
     task::JoinSet,
     time::{Instant, sleep, sleep_until},
 };
 use tracing::debug;
-use walrus_controller::liveness::{Chance, DELAY_MAX_MS, ElectionTimer};
+use walrus_controller::liveness::{Chance, DELAY_MAX_MS, ElectionTimer, PATIENCE_MAX_MS};
 use walrus_host::random;
 use walrus_types::UptimeMs;
 
@@ -39,6 +39,8 @@ use crate::{
 
 /// The longest sleep of a member that is not the leader.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
+/// openraft lets a leader campaign when a handover has lasted for its election timeout.
+const HANDOVER_MAX: Duration = Duration::from_millis(PATIENCE_MAX_MS + 1);
 
 /// The election timer of this member.
 #[derive(Debug)]
@@ -54,6 +56,15 @@ pub(crate) struct Elections {
     ballot: AsyncMutex<Option<LeaderId>>,
     /// Starts a pre-vote before it is due.
     hurry: Notify,
+    /// The first handover that this member has begun in its latest term with one.
+    handover: watch::Sender<Option<Handover>>,
+}
+
+/// A leader has asked another voter to take over.
+#[derive(Debug, Clone, Copy)]
+struct Handover {
+    from: LeaderId,
+    began: Instant,
 }
 
 /// What the pre-votes of one election have shown so far.
@@ -74,6 +85,23 @@ struct Answer {
     response: Option<VoteResponse<TypeConfig>>,
 }
 
+/// openraft's election timer runs until this is dropped. Nothing else makes a leader campaign, and
+/// the timer does so at once if the leader's handover has timed out.
+struct OpenraftsTimer<'a>(&'a Raft<TypeConfig, Machine>);
+
+impl<'a> OpenraftsTimer<'a> {
+    fn start(raft: &'a Raft<TypeConfig, Machine>) -> Self {
+        raft.runtime_config().elect(true);
+        Self(raft)
+    }
+}
+
+impl Drop for OpenraftsTimer<'_> {
+    fn drop(&mut self) {
+        self.0.runtime_config().elect(false);
+    }
+}
+
 impl Elections {
     /// For a log that was just opened.
     pub(crate) fn new(raft: Raft<TypeConfig, Machine>, log: LogStore, timeout_ms: u64) -> Self {
@@ -86,6 +114,7 @@ impl Elections {
             timer: Mutex::new(timer),
             ballot: AsyncMutex::default(),
             hurry: Notify::new(),
+            handover: watch::Sender::default(),
         }
     }
 
@@ -117,6 +146,15 @@ impl Elections {
 
     pub(crate) fn hurry(&self) {
         self.hurry.notify_one();
+    }
+
+    /// Notes that this leader has asked another voter to take over.
+    pub(crate) fn handover_begun(&self) {
+        let Some(from) = self.log.vote().map(|vote| vote.leader_id) else { return };
+        // A repeated request must not put off the timeout.
+        if self.handover.borrow().is_none_or(|earlier| earlier.from != from) {
+            self.handover.send_replace(Some(Handover { from, began: Instant::now() }));
+        }
     }
 
     /// The time since this leader has sent the last message that a majority of the voters has answered.
@@ -205,6 +243,7 @@ impl Elections {
                     changed = changes.changed() => if changed.is_err() { return },
                     // The only member needs no timers.
                     () = self.send_heartbeats(), if members > 1 => return,
+                    () = self.campaign_after_handover(&network, &gate) => return,
                 }
             }
             self.timer.lock().deposed(self.now());
@@ -224,6 +263,23 @@ impl Elections {
                 last_acked = Some(acked);
             }
         }
+    }
+
+    /// A leader that has begun a handover takes no more proposals in its term. Usually another voter
+    /// is elected. If none can be, only a new term of this member lets the quorum continue. Ends when
+    /// Raft has stopped.
+    async fn campaign_after_handover(&self, network: &Network, gate: &Gate) {
+        let mut handovers = self.handover.subscribe();
+        let began = loop {
+            let term = self.log.vote().map(|vote| vote.leader_id);
+            let latest = *handovers.borrow_and_update();
+            if let Some(handover) = latest.filter(|handover| Some(handover.from) == term) {
+                break handover.began;
+            }
+            handovers.changed().await.expect("the sender lives as long as `self`");
+        };
+        sleep_until(began + HANDOVER_MAX).await;
+        self.campaign(network, gate).await;
     }
 
     /// Starts an election whenever one is due and a majority agrees. Ends when Raft has stopped.
@@ -321,6 +377,8 @@ impl Elections {
         self.timer.lock().voted(self.now());
         let before = self.log.vote().map(|vote| vote.leader_id);
         let began = Instant::now();
+        // A leader ignores the trigger. It is here only after a handover that has timed out.
+        let _own_timer = self.raft.is_leader().then(|| OpenraftsTimer::start(&self.raft));
         if self.raft.trigger().elect(false).await.is_err() {
             return false;
         }

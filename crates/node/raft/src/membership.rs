@@ -288,7 +288,9 @@ impl Quorum {
             return Err(MembershipError::Refused(why));
         }
         let asked = self.raft.trigger().transfer_leader(to).await;
-        asked.map_err(|fatal| MembershipError::Unknown(fatal.to_string()))
+        asked.map_err(|fatal| MembershipError::Unknown(fatal.to_string()))?;
+        self.proposer.elections.handover_begun();
+        Ok(())
     }
 
     /// Makes a change after those in progress. Repeating a change does no harm.

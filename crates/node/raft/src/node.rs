@@ -9,7 +9,9 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use openraft::{Config, Raft, ServerState, SnapshotPolicy, async_runtime::WatchReceiver as _};
+use openraft::{
+    Config, Raft, ServerState, SnapshotPolicy, StepDownPolicy, async_runtime::WatchReceiver as _,
+};
 use parking_lot::Mutex;
 use tokio::{sync::watch, task::JoinHandle};
 use walrus_controller::liveness::{DELAY_MAX_MS, PATIENCE_MAX_MS};
@@ -437,29 +439,60 @@ pub(crate) fn open_files(
     Ok(Files { log, snapshots, entries, wal_bytes: opened.bytes, last_index })
 }
 
+/// Names every field, so that a version of openraft with a new one does not compile until somebody
+/// has decided on its value. `None` stands for openraft's choice.
 fn raft_config() -> Arc<Config> {
     let raft = Config {
         cluster_name: "walrus".into(),
-        // Both go by bytes, in `trim.rs`.
-        snapshot_policy: SnapshotPolicy::Never,
-        max_in_snapshot_log_to_keep: u64::MAX,
-        // An entry may carry 1,000 rolls, so a request has few entries.
-        max_payload_entries: 64,
-        // Without its timers openraft uses these only as timeouts: for a heartbeat, for a vote, and
-        // for the last answer of a majority. `elections.rs` has the timers.
+
+        // `elections.rs` has the timers and the pre-votes.
+        enable_tick: false,
+        enable_elect: false,
+        enable_pre_vote: Some(false),
+        quorum_loss_probe_interval: None,
+        // Without the tick, heartbeats go out only when `elections.rs` asks for them.
+        enable_heartbeat: true,
+        heartbeat_min_interval: Some(0),
+        // Without its timers openraft uses these only as timeouts: for a heartbeat, for a vote, for
+        // a handover, and for the last answer of a majority.
         heartbeat_interval: DELAY_MAX_MS,
         election_timeout_min: PATIENCE_MAX_MS,
         election_timeout_max: PATIENCE_MAX_MS + 1,
-        enable_tick: false,
-        // For each request, beside the time for its bytes.
-        install_snapshot_timeout: 60_000,
-        backoff: Some("20ms 40ms 80ms ..500ms".into()),
         // A new term commits the entries of earlier ones, so a node never returns older metadata
         // after a restart than before.
         enable_leader_restore: Some(false),
+        removed_leader_step_down: StepDownPolicy::After(150),
+
+        // Snapshots and purges go by bytes, in `trim.rs`.
+        snapshot_policy: SnapshotPolicy::Never,
+        max_in_snapshot_log_to_keep: u64::MAX,
+        purge_batch_size: 1,
+        snapshot_max_chunk_size: 3 << 20,
+        // For each request, beside the time for its bytes.
+        install_snapshot_timeout: 60_000,
+
+        // An entry may carry 1,000 rolls, so a request has few entries.
+        max_payload_entries: 64,
+        max_append_entries: None,
+        replication_lag_threshold: 5_000,
+        broadcast_submitted_on_append: None,
+        backoff: Some("20ms 40ms 80ms ..500ms".into()),
+        reset_backoff_on_transfer_leader: None,
         // A member whose disk was set back gets its entries again. `gate.rs` keeps it from doing harm.
         allow_log_reversion: Some(true),
-        ..Config::default()
+
+        // Reads ask the majority: openraft's leases last for its longest timeout.
+        enable_local_lease_read: Some(false),
+        enable_relaxed_read: Some(false),
+
+        // The queues are bounded, so a slow state machine slows the proposals down.
+        enable_unbounded_state_machine_buffer: Some(false),
+        api_channel_size: None,
+        api_batch_capacity: None,
+        api_batch_linger_ms: None,
+        notification_channel_size: None,
+        state_machine_channel_size: None,
+        log_stage_capacity: None,
     };
     Arc::new(raft.validate().expect("openraft accepts these values"))
 }

@@ -28,6 +28,8 @@ struct Wires {
     running: BTreeMap<RaftId, (Handle, Runtime)>,
     /// From whom to whom nothing comes through.
     cut: BTreeSet<(RaftId, RaftId)>,
+    /// These members respond, but their own requests are lost.
+    muted: BTreeSet<RaftId>,
     /// Answers take so long.
     distance: Duration,
     /// The length of the longest request.
@@ -63,7 +65,8 @@ impl Transport for Port {
         wires.longest = wires.longest.max(request.len());
         let cut = wires.cut.contains(&(self.from, to.member));
         let answer_cut = wires.cut.contains(&(to.member, self.from));
-        let target = wires.running.get(&to.member).cloned();
+        let is_muted = wires.muted.contains(&self.from);
+        let target = wires.running.get(&to.member).filter(|_running| !is_muted).cloned();
         let distance = wires.distance;
         drop(wires);
         let hub = self.hub.clone();
@@ -166,6 +169,11 @@ impl Quorum {
             wires.cut.insert((id(number), id(*other)));
             wires.cut.insert((id(*other), id(number)));
         }
+    }
+
+    /// `number` still responds, but reaches nobody with its own requests.
+    pub(crate) fn mute(&self, number: u32) {
+        self.hub.0.lock().unwrap().muted.insert(id(number));
     }
 
     /// Answers take so long from now on.

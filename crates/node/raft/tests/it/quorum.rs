@@ -181,6 +181,24 @@ fn a_member_that_was_cut_off_does_not_unseat_the_leader_when_it_is_back() {
 }
 
 #[test]
+fn a_leader_continues_after_a_handover_that_no_voter_can_take() {
+    let group = Quorum::of(3, quick());
+    group.life(1).propose(&register(1)).unwrap();
+    let leader = group.leader().unwrap();
+    let others: Vec<u32> = (1..=3).filter(|member| *member != leader).collect();
+    for other in &others {
+        group.mute(*other);
+    }
+    let life = group.life(leader);
+    life.runtime.block_on(life.node.quorum().transfer(id(others[0]))).unwrap();
+    let mut number = 0;
+    group.eventually("a topic", |group| {
+        number += 1;
+        make(group, leader, number).is_ok()
+    });
+}
+
+#[test]
 fn the_lead_is_handed_over_and_a_member_is_let_go() {
     let group = Quorum::of(3, quick());
     group.life(1).propose(&register(1)).unwrap();

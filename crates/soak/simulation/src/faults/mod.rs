@@ -10,6 +10,7 @@ mod clock;
 mod damage;
 mod files;
 mod loss;
+mod minority;
 mod network;
 mod process;
 mod redundancy;
@@ -92,6 +93,7 @@ impl Fault {
             Self::Isolate { ref target, direction, for_ms } => {
                 disturb(act, target, Outage::Nodes(direction), for_ms).await;
             }
+            Self::IsolateMinority { for_ms } => minority::isolate(act, for_ms).await?,
             Self::CutLink { ref target, other, direction, for_ms } => {
                 disturb(act, target, Outage::Link { other, direction }, for_ms).await;
             }

@@ -56,6 +56,11 @@ pub(crate) enum Fault {
         direction: Direction,
         for_ms: u64,
     },
+    /// Cuts off as many voters as the quorum can spare, but not the controller. The term must stay the
+    /// same, also when they return. That needs a time without other faults, so it is never drawn.
+    IsolateMinority {
+        for_ms: u64,
+    },
     /// Cuts the link between the target and the other node at this position.
     CutLink {
         target: Target,
