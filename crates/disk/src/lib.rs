@@ -1,9 +1,12 @@
-//! The traits of a disk, of its files and of the writer of the WAL.
+//! The traits of a disk, of its files and of the writer of the WAL, and on Linux the real disk.
 //!
-//! `walrus_storage::disk` implements them, and exports everything here. They have a crate of their
-//! own because `walrus-host` needs them on every system, and the engine compiles only for Linux.
+//! `walrus_storage::disk` exports them, and has the simulated disks. They have a crate of their own
+//! because `walrus-host` needs them, and the programs of operators must not compile the engine.
 
 mod buffer;
+#[cfg(target_os = "linux")]
+mod real;
+mod wake_flag;
 
 use std::{
     fmt, io,
@@ -14,6 +17,14 @@ use std::{
 };
 
 pub use buffer::AlignedBuffer;
+#[cfg(target_os = "linux")]
+pub use real::{Backend, RealDisk, side_by_side as sync_side_by_side, sync_dir};
+pub use wake_flag::WakeFlag;
+
+/// Up to this size, a group is written with a plain write, which any thread may do. It holds the
+/// five requests that a producer has in flight. Larger groups go through io_uring, so that the next
+/// one is packed meanwhile.
+pub const SMALL_GROUP_BYTES: usize = 512 << 10;
 
 /// How a file is opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -11,7 +11,7 @@
 //! the process, and the download of OAuth key sets.
 //!
 //! `walrusctl` and `walrus-tui` use this crate on other systems too. There it lacks the parts that
-//! need Linux or the storage engine, and the bucket. Only a node uses those.
+//! need Linux, and the bucket. Only a node uses those.
 
 #[cfg(target_os = "linux")]
 pub mod bucket;

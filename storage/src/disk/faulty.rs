@@ -18,9 +18,7 @@ use std::{
 
 use parking_lot::Mutex;
 
-use super::{
-    AlignedBuffer, DirEntry, Disk, DiskFile, GroupWriter, GroupWritten, OpenMode, Waker, flush,
-};
+use super::{AlignedBuffer, DirEntry, Disk, DiskFile, GroupWriter, GroupWritten, OpenMode, Waker};
 
 /// The faults of a disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -182,7 +180,7 @@ impl Disk for FaultyDisk {
     }
 
     fn sync_side_by_side(&self, files: &[Arc<dyn DiskFile>]) -> Vec<io::Result<()>> {
-        flush::side_by_side(files)
+        walrus_disk::sync_side_by_side(files)
     }
 
     fn free_bytes(&self, dir: &Path) -> io::Result<u64> {

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 use super::{
     ALIGN_BYTES, AlignedBuffer, DirEntry, Disk, DiskFile, GroupWriter, GroupWritten, OpenMode,
-    Waker, direct::WakeFlag, is_unreadable,
+    WakeFlag, Waker, is_unreadable,
 };
 
 const PAGE: u64 = ALIGN_BYTES as u64;

@@ -2,7 +2,7 @@
 
 use std::{io, path::Path, sync::Arc};
 
-use walrus_storage::disk::{Backend, Disk, OpenMode, RealDisk};
+use walrus_disk::{Backend, Disk, OpenMode, RealDisk};
 
 use crate::machine::{FileSystem, simulated};
 
@@ -32,7 +32,7 @@ pub fn file_system(path: &Path) -> io::Result<FileSystem> {
 /// Makes creations, renames and removals in a directory durable.
 pub fn sync_dir(dir: &Path) -> io::Result<()> {
     match simulated() {
-        None => walrus_storage::disk::sync_dir(dir),
+        None => walrus_disk::sync_dir(dir),
         Some(machine) => machine.disk().sync_dir(dir),
     }
 }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use super::{SimDisk, SimOpenFile};
-use crate::disk::{AlignedBuffer, GroupWriter, GroupWritten, OpenMode, Waker, direct::WakeFlag};
+use crate::disk::{AlignedBuffer, GroupWriter, GroupWritten, OpenMode, WakeFlag, Waker};
 
 /// Completes group writes in a seeded order.
 #[derive(Debug)]

@@ -3,6 +3,12 @@
 //! Ordinary files use the page cache, unless they are opened to bypass it. The WAL's groups always
 //! do: with `uring.rs`, or with `direct.rs` where io_uring is not available.
 
+mod descriptors;
+mod direct;
+mod flush;
+mod uring;
+mod writeback;
+
 use std::{
     fs::{self, File, OpenOptions},
     io,
@@ -22,12 +28,9 @@ use rustix::{
     io::{Errno, ReadWriteFlags, preadv2, pwritev2},
 };
 
-use super::{
-    ALIGN_BYTES, AlignedBuffer, DirEntry, Disk, DiskFile, GroupWriter, OpenMode,
-    descriptors::when_free,
-    direct::{self, DirectWriter},
-    flush, writeback,
-};
+pub use self::flush::{side_by_side, sync_dir};
+use self::{descriptors::when_free, direct::DirectWriter};
+use crate::{ALIGN_BYTES, AlignedBuffer, DirEntry, Disk, DiskFile, GroupWriter, OpenMode};
 
 /// How the WAL's groups are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -148,7 +151,7 @@ impl Disk for RealDisk {
         /// The fallback is logged once, not for every disk and WAL.
         static REFUSAL_LOGGED: AtomicBool = AtomicBool::new(false);
         if self.backend == Backend::Auto {
-            match super::uring::UringWriter::start(files, depth) {
+            match uring::UringWriter::start(files, depth) {
                 Ok(writer) => return Ok(Box::new(writer)),
                 Err(refused) if !REFUSAL_LOGGED.swap(true, Ordering::Relaxed) => {
                     tracing::warn!(%refused, "no io_uring here: writing with pwrite and fdatasync");
@@ -305,7 +308,7 @@ impl DiskFile for RealFile {
 }
 
 /// Opens for writes that bypass the page cache. Fails where the file system has none.
-pub(super) fn open_direct(path: &Path) -> io::Result<File> {
+fn open_direct(path: &Path) -> io::Result<File> {
     let flags = rustix::fs::OFlags::DIRECT.bits().cast_signed();
     when_free(|| OpenOptions::new().read(true).write(true).custom_flags(flags).open(path))
 }

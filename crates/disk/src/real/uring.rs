@@ -37,9 +37,8 @@ use rustix::{
     io::Errno,
 };
 
-use super::{
-    ALIGN_BYTES, AlignedBuffer, GroupWriter, GroupWritten, SMALL_GROUP_BYTES, Waker, direct,
-};
+use super::direct;
+use crate::{ALIGN_BYTES, AlignedBuffer, GroupWriter, GroupWritten, SMALL_GROUP_BYTES, Waker};
 
 /// The completion of a write carries its ticket; the poll of the eventfd carries this one.
 const WAKE: u64 = u64::MAX;

@@ -26,7 +26,8 @@ use rustix::{
     io::Errno,
 };
 
-use super::{DiskFile, descriptors::when_free, writeback};
+use super::{descriptors::when_free, writeback};
+use crate::DiskFile;
 
 /// From this number of files on, one flush of the file system is cheaper than one for each.
 const AT_ONCE_MIN: usize = 4;
@@ -58,7 +59,7 @@ pub(super) fn files(files: &[Arc<dyn DiskFile>]) -> io::Result<()> {
 
 /// Flushes each file in a thread of its own. This is for slow disks, where starting a thread costs
 /// little beside a flush.
-pub(super) fn side_by_side(files: &[Arc<dyn DiskFile>]) -> Vec<io::Result<()>> {
+pub fn side_by_side(files: &[Arc<dyn DiskFile>]) -> Vec<io::Result<()>> {
     let mut results = Vec::with_capacity(files.len());
     for together in files.chunks(SIDE_BY_SIDE_MAX) {
         thread::scope(|scope| {

@@ -12,13 +12,10 @@ use std::{
     time::Duration,
 };
 
-use parking_lot::{Condvar, Mutex};
 use rustix::{fs::fdatasync, io::Errno};
 
-use super::{
-    ALIGN_BYTES, AlignedBuffer, GroupWriter, GroupWritten, Waker, descriptors::when_free,
-    real::open_direct,
-};
+use super::{descriptors::when_free, open_direct};
+use crate::{ALIGN_BYTES, AlignedBuffer, GroupWriter, GroupWritten, WakeFlag, Waker};
 
 /// Opens for direct writes, or for ordinary ones where the file system refuses O_DIRECT.
 pub(super) fn open(path: &Path) -> io::Result<File> {
@@ -107,33 +104,5 @@ impl GroupWriter for DirectWriter {
 
     fn name(&self) -> &'static str {
         "pwrite+fdatasync"
-    }
-}
-
-/// Ends one wait for any number of wake-ups.
-#[derive(Debug, Default)]
-pub(crate) struct WakeFlag {
-    pending: Mutex<bool>,
-    changed: Condvar,
-}
-
-impl WakeFlag {
-    /// Returns when [`Waker::wake`] was called since the last wait, or after `at_most`.
-    pub(crate) fn wait(&self, at_most: Option<Duration>) {
-        let mut pending = self.pending.lock();
-        match at_most {
-            Some(at_most) => {
-                self.changed.wait_while_for(&mut pending, |pending| !*pending, at_most);
-            }
-            None => self.changed.wait_while(&mut pending, |pending| !*pending),
-        }
-        *pending = false;
-    }
-}
-
-impl Waker for WakeFlag {
-    fn wake(&self) {
-        *self.pending.lock() = true;
-        self.changed.notify_one();
     }
 }
