@@ -18,7 +18,7 @@ use crate::sources::root;
 const FLOORS: &[&[&str]] = &[
     &["crates/types", "crates/deps", "crates/disk"],
     &["crates/wire", "storage"],
-    &["crates/host"],
+    &["crates/host", "crates/host-bucket"],
     &["crates/core"],
     &["crates/testing"],
     &["crates/net"],

@@ -11,10 +11,8 @@
 //! the process, and the download of OAuth key sets.
 //!
 //! `walrusctl` and `walrus-tui` use this crate on other systems too. There it lacks the parts that
-//! need Linux, and the bucket. Only a node uses those.
+//! need Linux, which only a node uses. The bucket is in `walrus-host-bucket`.
 
-#[cfg(target_os = "linux")]
-pub mod bucket;
 pub mod clock;
 pub mod fs;
 pub mod machine;

@@ -28,7 +28,7 @@ pub fn simulate(machine: &'static dyn Machine) {
 }
 
 #[inline]
-pub(crate) fn simulated() -> Option<&'static dyn Machine> {
+pub fn simulated() -> Option<&'static dyn Machine> {
     SIMULATED.get().copied()
 }
 
@@ -87,9 +87,8 @@ pub trait Machine: Send + Sync {
     /// is in the way.
     fn try_lock(&self, path: &Path, lock: Lock) -> Option<Box<dyn HeldLock>>;
 
-    /// The object store with the bucket of this name.
-    #[cfg(target_os = "linux")]
-    fn bucket(&self, name: &str) -> Arc<dyn object_store::ObjectStore>;
+    /// The `Arc<dyn ObjectStore>` with the bucket of this name, for `walrus-host-bucket`.
+    fn bucket(&self, name: &str) -> Box<dyn std::any::Any>;
 }
 
 /// A port that is open until this is dropped.

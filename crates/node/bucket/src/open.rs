@@ -9,7 +9,7 @@ use object_store::{
     client::HttpConnector as _,
     gcp::GoogleCloudStorageBuilder,
 };
-use walrus_host::{bucket, fs};
+use walrus_host::fs;
 
 use crate::{
     BucketError,
@@ -142,7 +142,7 @@ impl Access {
         if url.scheme != Scheme::S3 {
             return Err(BucketError::Setup("Walrus reads only those of S3".into()));
         }
-        if bucket::provided(&url.bucket).is_some() {
+        if walrus_host_bucket::provided(&url.bucket).is_some() {
             return Ok(Vec::new());
         }
         let store = self.s3(url)?;
@@ -171,9 +171,9 @@ impl Access {
                     let what = format!("the directory {} cannot be read: {why}", path.display());
                     return Err(BucketError::Setup(what));
                 }
-                return Ok(Prefixed::new(bucket::in_dir(&path).map_err(invalid)?, ""));
+                return Ok(Prefixed::new(walrus_host_bucket::in_dir(&path).map_err(invalid)?, ""));
             }
-            _ if let Some(provided) = bucket::provided(&url.bucket) => provided,
+            _ if let Some(provided) = walrus_host_bucket::provided(&url.bucket) => provided,
             Scheme::S3 => Arc::new(self.s3(url)?.with_retry(retry).build().map_err(invalid)?),
             Scheme::Gcs => {
                 let options = self.options("GOOGLE_", GCS_CREDENTIALS)?.into_iter();

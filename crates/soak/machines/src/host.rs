@@ -1,6 +1,6 @@
 //! Answers the calls of `walrus-host` for the machine of the calling thread.
 
-use std::{io, net::SocketAddr, path::Path, sync::Arc, time::Duration};
+use std::{any::Any, io, net::SocketAddr, path::Path, sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
 use object_store::ObjectStore;
@@ -73,7 +73,8 @@ impl Machine for CallersMachine {
         process().machine().try_lock(path, lock, process().id())
     }
 
-    fn bucket(&self, name: &str) -> Arc<dyn ObjectStore> {
-        process().world().bucket(name).store()
+    fn bucket(&self, name: &str) -> Box<dyn Any> {
+        let store: Arc<dyn ObjectStore> = process().world().bucket(name).store();
+        Box::new(store)
     }
 }

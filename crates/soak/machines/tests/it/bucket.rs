@@ -9,7 +9,7 @@ use walrus_machines::{BucketFaults, simulate};
 use crate::support::{block_on, machine, run};
 
 fn store(name: &str) -> Arc<dyn ObjectStore> {
-    walrus_host::bucket::provided(name).unwrap()
+    walrus_host_bucket::provided(name).unwrap()
 }
 
 #[test]

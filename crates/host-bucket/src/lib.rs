@@ -1,15 +1,18 @@
 //! The object stores that belong to the machine.
+//!
+//! This is the part of `walrus-host` that needs the large library `object_store`. It is a crate of
+//! its own so that the programs of operators do not compile that library.
 
 use std::{path::Path, sync::Arc};
 
 use object_store::{ObjectStore, local::LocalFileSystem};
-
-use crate::machine::simulated;
+use walrus_host::machine::simulated;
 
 /// The bucket of this name, if the machine provides it. It needs no credentials and has no lifecycle
 /// rules. `None` means that the bucket is reached over HTTP.
 pub fn provided(name: &str) -> Option<Arc<dyn ObjectStore>> {
-    Some(simulated()?.bucket(name))
+    let store = simulated()?.bucket(name).downcast();
+    Some(*store.expect("a machine returns an object store"))
 }
 
 /// A store whose objects are the files below `path`.
