@@ -20,6 +20,7 @@ mod offset;
 pub mod partitioner;
 pub mod planted;
 pub mod rare;
+pub mod settings;
 pub mod size;
 pub mod text;
 pub mod time;

@@ -45,6 +45,7 @@ mod replicas;
 mod why;
 
 use walrus_replication::{ReplicaId, RollReason, Writer, write_quorum};
+pub use walrus_types::settings::LeaderPolicy;
 use walrus_types::{NodeId, PartitionIndex};
 
 pub use balance::{Cause, LedSegment, Move, rebalance};
@@ -57,20 +58,6 @@ pub use why::{Blemish, Join, Lead, Leave, Why};
 /// A replica whose node was silent for this time is replaced by a roll. One that returns sooner
 /// catches up.
 pub const AWAY_MS: u64 = 10_000;
-
-/// The choice of the next leader among the replicas: `walrus.rollover.leader`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum LeaderPolicy {
-    /// The replica whose node leads the fewest other partitions; among equals the next one after
-    /// the present leader.
-    #[default]
-    LeastLoaded,
-    /// The next replica.
-    Rotate,
-    /// The present leader if possible. For internal topics: a coordinator that moves disturbs all
-    /// its groups (M17).
-    Keep,
-}
 
 /// Why a segment is placed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

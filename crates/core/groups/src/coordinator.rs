@@ -19,15 +19,14 @@ use walrus_types::{
 pub use self::cuts::GroupPosition;
 use self::cuts::Review;
 use crate::{
+    GroupLimits,
     consumer::DescribedConsumers,
     described::{Described, Listed},
     effects::{Answer, AppendId, Effect, Outcome, Waiter},
     errors::GroupError,
     group::Group,
     in_flight::{Change, Context, InFlight},
-    limits::{
-        GROUP_NAME_BYTES_MAX, GROUPS_MAX, GroupLimits, MEMBER_BYTES_MAX, OFFSETS_MAX, PROTOCOLS_MAX,
-    },
+    limits::{GROUP_NAME_BYTES_MAX, GROUPS_MAX, MEMBER_BYTES_MAX, OFFSETS_MAX, PROTOCOLS_MAX},
     member::bytes_of,
     memory::Memory,
     offsets::{CommittedOffset, GroupsInTransactions, IsGone},

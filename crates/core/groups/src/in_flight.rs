@@ -13,10 +13,10 @@ use walrus_types::{
 };
 
 use crate::{
-    Memory,
+    GroupLimits, Memory,
     effects::{Answer, AppendId, Effect, JoinRefusal, Outcome, Waiter},
     errors::{GroupError, OffsetError},
-    limits::{GroupLimits, IN_FLIGHT_MAX},
+    limits::IN_FLIGHT_MAX,
     member::Member,
     offsets::{CommittedOffset, NamedPartition},
     records::Part,

@@ -60,9 +60,8 @@ pub use effects::{
 };
 pub use errors::{GroupError, OffsetError};
 pub use limits::{
-    COMMIT_BYTES_MAX, GROUP_BYTES_MAX, GROUP_NAME_BYTES_MAX, GROUPS_MAX, GroupLimits,
-    IN_FLIGHT_MAX, MEMBER_BYTES_MAX, NEW_MEMBER_MS, OFFSETS_MAX, PENDING_MEMBERS_MAX,
-    PROTOCOLS_MAX, Timing,
+    COMMIT_BYTES_MAX, GROUP_BYTES_MAX, GROUP_NAME_BYTES_MAX, GROUPS_MAX, IN_FLIGHT_MAX,
+    MEMBER_BYTES_MAX, NEW_MEMBER_MS, OFFSETS_MAX, PENDING_MEMBERS_MAX, PROTOCOLS_MAX,
 };
 pub use load::Loader;
 pub use memory::Memory;
@@ -73,6 +72,7 @@ pub use share::{DescribedSharers, QueueChange};
 pub use shelf::{Position, Shelved};
 pub use subscription::partitions as assigned_partitions;
 pub use topics::{TopicShape, Topics, UndeletedTopic};
+pub use walrus_types::settings::{GroupLimits, Timing};
 
 /// The prefix of the groups that store the cursors of the text protocol's queues, one per topic.
 /// Their offsets never expire, because a queue that nobody has read for a week must not start again

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use walrus_types::{TimestampMs, marker::Producer};
 
 use crate::{
+    GroupLimits,
     consumer::Consumers,
     coordinator::Coordinator,
     effects::Effect,
     group::{Group, size::ASSIGNED_PARTITION_BYTES},
-    limits::GroupLimits,
     offsets::{GroupsInTransactions, NamedPartition, Offsets},
     records::{GroupValue, Record},
     requests::At,

@@ -4,7 +4,7 @@ use std::{fmt, ops::Range};
 
 use walrus_types::{Epoch, Offset, PartitionIndex, TopicId, TopicPartition};
 
-use crate::limits::GroupLimits;
+use crate::GroupLimits;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TopicShape {

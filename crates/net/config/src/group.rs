@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use walrus_groups::GroupLimits;
 use walrus_queues::{DELAY_MS_MAX, Rules, UNFINISHED_MAX};
+use walrus_types::settings::GroupLimits;
 
 use crate::{
     KafkaKind::{self, Boolean, Int},

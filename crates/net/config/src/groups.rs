@@ -1,7 +1,7 @@
 //! Section `groups`: limits of consumer groups, and how long their offsets are kept.
 
 use std::ops::RangeInclusive;
-use walrus_groups::{GroupLimits, Timing};
+use walrus_types::settings::{GroupLimits, Timing};
 
 use super::{
     kafka_kind::KafkaKind,

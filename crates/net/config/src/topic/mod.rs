@@ -17,8 +17,8 @@ mod values;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use walrus_controller::placement::LeaderPolicy;
 use walrus_metadata::limits::CONFIG_VALUE_BYTES_MAX;
+use walrus_types::settings::LeaderPolicy;
 use walrus_types::{limits, units};
 
 use self::entry::Field;
