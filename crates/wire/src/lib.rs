@@ -21,6 +21,7 @@ pub mod request;
 pub mod response;
 pub mod share;
 pub mod streams;
+pub mod subscription;
 pub mod text;
 pub mod versions;
 

@@ -32,6 +32,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use walrus_types::{TimestampMs, UptimeMs};
+use walrus_wire::subscription::{self, CONSUMER};
 
 use crate::{
     consumer::Consumers,
@@ -42,7 +43,6 @@ use crate::{
     records::{GroupValue, Record},
     requests::Identity,
     shelf::Shelved,
-    subscription::{self, CONSUMER},
     typed::Typed,
 };
 

@@ -45,7 +45,6 @@ mod roster;
 mod share;
 mod shelf;
 mod streams;
-mod subscription;
 mod topics;
 mod typed;
 mod views;
@@ -70,7 +69,6 @@ pub use protocol::Protocol;
 pub use requests::{At, Commit, Heartbeat, Identity, Join, Leaver, Matching, NewOffset, Sync};
 pub use share::{DescribedSharers, QueueChange};
 pub use shelf::{Position, Shelved};
-pub use subscription::partitions as assigned_partitions;
 pub use topics::{TopicShape, Topics, UndeletedTopic};
 pub use walrus_types::settings::{GroupLimits, Timing};
 

@@ -51,12 +51,12 @@ pub struct Join {
 impl Join {
     /// The topics of a consumer; empty for a member of another type.
     pub fn subscription(&self) -> BTreeSet<String> {
-        if self.protocol_type != crate::subscription::CONSUMER {
+        if self.protocol_type != walrus_wire::subscription::CONSUMER {
             return BTreeSet::new();
         }
         let first = self.protocols.first();
         first
-            .and_then(|protocol| crate::subscription::topics(&protocol.metadata))
+            .and_then(|protocol| walrus_wire::subscription::topics(&protocol.metadata))
             .unwrap_or_default()
     }
 }

@@ -7,13 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use walrus_types::{TimestampMs, UptimeMs};
+use walrus_wire::subscription;
 
 use crate::{
     At, DescribedMember, GroupError, Heartbeat,
     in_flight::Context,
     limits::{SEATS_MAX, TOPICS_EVERY_MS},
     records::{Part, Seat},
-    subscription,
 };
 
 /// The members of a group. `M` is what the type of the group stores about each of them.

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use walrus_types::{PartitionIndex, TimestampMs, TopicPartition, UptimeMs};
+use walrus_wire::subscription::{self, CONSUMER};
 
 use super::{Consumers, member::Consumer};
 use crate::{
@@ -19,7 +20,6 @@ use crate::{
     protocol::Protocol,
     records::{ClassicValue, ConsumerValue, GroupValue, MemberValue, Progress},
     requests::{Identity, Join, Leaver},
-    subscription::{self, CONSUMER},
     topics::Topics,
 };
 

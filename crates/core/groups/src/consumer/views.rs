@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use walrus_types::TopicPartition;
+use walrus_wire::subscription::CONSUMER;
 
 use super::{Consumers, member::Consumer};
 use crate::{
     assignor::Assignor,
     described::{Described, DescribedMember, State},
     records::{ConsumerValue, Progress},
-    subscription::CONSUMER,
 };
 
 /// For ConsumerGroupDescribe.
@@ -73,7 +73,7 @@ impl Consumers {
             instance: consumer.value.instance.clone(),
             client_id: consumer.value.client_id.clone(),
             client_host: consumer.value.client_host.clone(),
-            metadata: crate::subscription::metadata(self.subscription(consumer)),
+            metadata: walrus_wire::subscription::metadata(self.subscription(consumer)),
             assignment: self.encoded(consumer.assigned.keys().copied()),
         });
         Described {

@@ -1,6 +1,7 @@
 //! Offsets: commits, deletion and expiry.
 
 use walrus_types::{TimestampMs, marker::Producer, planted};
+use walrus_wire::subscription::CONSUMER;
 
 use super::{Group, Phase};
 use crate::{
@@ -12,7 +13,6 @@ use crate::{
     offsets::{CommittedOffset, NamedPartition},
     records::{OffsetKey, Record},
     requests::{Commit, Identity, NewOffset},
-    subscription::CONSUMER,
     typed::Typed,
 };
 

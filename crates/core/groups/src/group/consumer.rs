@@ -7,6 +7,8 @@
 
 use std::collections::BTreeSet;
 
+use walrus_wire::subscription::CONSUMER;
+
 use super::{Group, Phase};
 use crate::{
     GroupType,
@@ -16,7 +18,6 @@ use crate::{
     in_flight::{Change, Context},
     offsets::Offsets,
     requests::{Heartbeat, Join, Matching},
-    subscription::CONSUMER,
     typed::Typed,
 };
 

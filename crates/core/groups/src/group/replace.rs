@@ -5,6 +5,8 @@
 //! stay the same. Kafka compares the protocol only. There a member that returns with other topics
 //! would wait for a rebalance that no member starts.
 
+use walrus_wire::subscription::{self, CONSUMER};
+
 use super::{Group, Phase};
 use crate::{
     effects::{Answer, Joined, Outcome, Waiter},
@@ -12,7 +14,6 @@ use crate::{
     in_flight::{Change, Context, Replacement},
     member::Member,
     requests::Join,
-    subscription::{self, CONSUMER},
 };
 
 impl Group {

@@ -106,7 +106,7 @@ fn of_classic(group: &classic::DescribedGroup) -> Result<Membership, Error> {
     for member in &group.members {
         // The assignments of other protocols, such as that of Connect, have other formats.
         let assigned = match group.protocol_type.as_str() {
-            "consumer" => walrus_groups::assigned_partitions(&member.member_assignment),
+            "consumer" => walrus_wire::subscription::partitions(&member.member_assignment),
             _ => None,
         };
         let mut partitions = Vec::new();

@@ -15,11 +15,11 @@ use bytes::{BufMut as _, Bytes};
 use walrus_types::fields::put_text;
 
 /// The protocol type of consumers.
-pub(crate) const CONSUMER: &str = "consumer";
+pub const CONSUMER: &str = "consumer";
 
 /// The topics of a subscription; `None` if the bytes are not one. Uses no more memory than a small
 /// multiple of the bytes.
-pub(crate) fn topics(metadata: &[u8]) -> Option<BTreeSet<String>> {
+pub fn topics(metadata: &[u8]) -> Option<BTreeSet<String>> {
     topics_and_rest(metadata).map(|(topics, _)| topics)
 }
 
@@ -35,7 +35,7 @@ fn topics_and_rest(metadata: &[u8]) -> Option<(BTreeSet<String>, &[u8])> {
 }
 
 /// The partitions that a member reads when it joins. They follow its user data, since version 1.
-pub(crate) fn owned(metadata: &[u8]) -> Vec<(Arc<str>, i32)> {
+pub fn owned(metadata: &[u8]) -> Vec<(Arc<str>, i32)> {
     let read = || {
         let (user_data, rest) = topics_and_rest(metadata)?.1.split_first_chunk::<4>()?;
         let rest = rest.get(usize::try_from(i32::from_be_bytes(*user_data)).unwrap_or(0)..)?;
@@ -45,13 +45,13 @@ pub(crate) fn owned(metadata: &[u8]) -> Vec<(Arc<str>, i32)> {
 }
 
 /// A subscription of version 0, without user data.
-pub(crate) fn metadata<'a>(topics: impl Iterator<Item = &'a String>) -> Bytes {
+pub fn metadata<'a>(topics: impl Iterator<Item = &'a String>) -> Bytes {
     let topics: BTreeSet<&String> = topics.collect();
     encode(topics.len(), |out| topics.iter().for_each(|topic| put_text(out, topic)))
 }
 
 /// An assignment of version 0, without user data.
-pub(crate) fn assignment(topics: &[(&str, Vec<i32>)]) -> Bytes {
+pub fn assignment(topics: &[(&str, Vec<i32>)]) -> Bytes {
     encode(topics.len(), |out| {
         for (topic, partitions) in topics {
             put_text(out, topic);
