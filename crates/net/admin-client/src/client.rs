@@ -9,6 +9,7 @@ mod health;
 mod history;
 mod kafka;
 mod observing;
+mod registry;
 
 use std::{
     collections::BTreeMap,
@@ -24,11 +25,12 @@ use walrus_admin_api::{
     Endpoint, Head, Kind,
     cluster::{ClusterStatus, Readiness, SelfStatus},
 };
+use walrus_http::refused;
 use walrus_observer::Observer;
 use walrus_types::NodeId;
 
 pub use self::{actor::actor, history::Recording};
-use crate::{AdminPort, ClientError, credentials::Credentials, error::refused};
+use crate::{AdminPort, ClientError, credentials::Credentials};
 
 /// The time limit for a health check, which nodes answer from memory.
 const CHECK_MAX: Duration = Duration::from_secs(2);

@@ -2,9 +2,11 @@
 
 use std::{io, path::Path, process::Command, sync::Arc};
 
+use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
-use walrus_admin_api::Endpoint;
+use walrus_admin_api::{ApiError, Endpoint};
 use walrus_host::net::TcpStream;
+use walrus_http::Login;
 use walrus_kafka_client::Security;
 use walrus_login::{Secret, oauth, plain};
 use walrus_sso::{Session, SsoError};
@@ -176,12 +178,6 @@ impl Credentials {
         lender.set(self.authorization.clone());
     }
 
-    /// For a server that is not a node. `header` is the value of `Authorization`.
-    pub fn of(tls: Option<Connector>, header: Option<Secret>) -> Self {
-        let authorization = header.map(Authorization::Header).unwrap_or_default();
-        Self { tls, authorization, ..Self::default() }
-    }
-
     /// Whether there is a certificate, a password or a token.
     pub fn has_login(&self) -> bool {
         self.settings.certificate.is_some() || !matches!(self.authorization, Authorization::None)
@@ -226,10 +222,6 @@ impl Credentials {
         self.login.as_ref()
     }
 
-    pub(crate) const fn authorization(&self) -> &Authorization {
-        &self.authorization
-    }
-
     /// Encrypts a connection, if the cluster uses TLS.
     ///
     /// # Errors
@@ -254,6 +246,16 @@ impl Credentials {
              the intermediate certificates to the node's certificate file"
         );
         io::Error::new(why.kind(), text)
+    }
+}
+
+impl Login for Credentials {
+    fn header(&self) -> BoxFuture<'_, Result<Option<Secret>, ApiError>> {
+        Box::pin(self.authorization.header())
+    }
+
+    fn begin<'a>(&'a self, host: &'a str, stream: TcpStream) -> BoxFuture<'a, io::Result<Stream>> {
+        Box::pin(self.begin(host, stream))
     }
 }
 
@@ -333,7 +335,7 @@ mod tests {
 
     fn header(credentials: &Credentials) -> String {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-        let header = runtime.block_on(credentials.authorization().header());
+        let header = runtime.block_on(credentials.header());
         header.unwrap().unwrap().expose().to_owned()
     }
 

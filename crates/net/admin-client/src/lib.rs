@@ -8,8 +8,6 @@ pub mod bundle;
 mod client;
 pub mod context;
 mod credentials;
-mod error;
-mod http;
 mod stored_login;
 pub mod stream;
 
@@ -17,7 +15,6 @@ pub use authorization::Lender;
 pub use client::Recording;
 pub use client::{Client, actor};
 pub use credentials::{Credentials, CredentialsError, LoginSettings, secret_in};
-pub use error::ClientError;
-pub use http::{AdminPort, Method};
 pub use stored_login::login_file;
+pub use walrus_http::{AdminPort, ClientError, Method};
 pub use walrus_observer::Observer;

@@ -15,5 +15,5 @@ pub use export::Readable;
 pub use label::Label;
 pub use lookup::context_prefix;
 pub use read::Located;
-pub use registry::{Error, Registry};
+pub use registry::{Credentials, Error, Registry, Relay};
 pub use walrus_schema::{Format, Parsed, compact, pretty, wire::Part};

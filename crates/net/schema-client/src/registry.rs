@@ -1,15 +1,19 @@
 //! Where a registry is, and how requests get there.
 
-use std::{path::Path, time::Duration};
+use std::{fmt, io, path::Path, sync::Arc, time::Duration};
 
+use futures::future::BoxFuture;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use url::Url;
 use walrus_admin_api::{
-    Endpoint, escape,
+    ApiError, Endpoint,
     schema::{RegistryRequest, RegistryResponse},
 };
-use walrus_admin_client::{AdminPort, Client, ClientError, Credentials, Method};
+use walrus_host::net::TcpStream;
+use walrus_http::{AdminPort, ClientError, Login, Method};
+use walrus_login::Secret;
+use walrus_tls::{Connector, Stream};
 
 /// How long another registry may take to respond.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -19,7 +23,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 pub enum Registry {
     /// The registry of a Walrus cluster. The admin port passes requests on to it, so the cluster
     /// needs no registry port.
-    OfCluster(Client),
+    OfCluster(Arc<dyn Relay>),
     /// Any registry with Confluent's REST API.
     Other {
         at: Endpoint,
@@ -27,6 +31,38 @@ pub enum Registry {
         prefix: String,
         credentials: Credentials,
     },
+}
+
+/// The admin ports of a Walrus cluster. `walrus-admin-client` implements this, which a node does not
+/// need to compile for its links.
+pub trait Relay: fmt::Debug + Send + Sync {
+    /// Has a node pass the request on to its registry.
+    fn pass_on(
+        &self,
+        request: RegistryRequest,
+    ) -> BoxFuture<'_, Result<RegistryResponse, ClientError>>;
+}
+
+/// TLS and login at a registry that has a URL.
+#[derive(Debug, Clone)]
+pub struct Credentials {
+    tls: Option<Connector>,
+    authorization: Option<Secret>,
+}
+
+impl Login for Credentials {
+    fn header(&self) -> BoxFuture<'_, Result<Option<Secret>, ApiError>> {
+        Box::pin(async { Ok(self.authorization.clone()) })
+    }
+
+    fn begin<'a>(&'a self, host: &'a str, stream: TcpStream) -> BoxFuture<'a, io::Result<Stream>> {
+        Box::pin(async move {
+            match &self.tls {
+                Some(connector) => connector.connect(host, stream).await,
+                None => Ok(stream.into()),
+            }
+        })
+    }
 }
 
 /// Why a request to a registry has failed.
@@ -50,15 +86,6 @@ impl Error {
 }
 
 impl Registry {
-    /// The registry that the settings of `client` name, or else that of its cluster.
-    pub fn of(client: &Client) -> Result<Self, Error> {
-        let settings = client.credentials().settings();
-        match &settings.registry {
-            Some(url) => Self::at(url, settings.registry_config.as_deref().map(Path::new)),
-            None => Ok(Self::OfCluster(client.clone())),
-        }
-    }
-
     /// The registry at `url`. `properties` is the file of a serializer, with its TLS and its login.
     /// This blocks while it reads that file.
     pub fn at(url: &str, properties: Option<&Path>) -> Result<Self, Error> {
@@ -74,7 +101,7 @@ impl Registry {
         Ok(Self::Other {
             at: endpoint_of(&url).ok_or_else(invalid_url)?,
             prefix: url.path().trim_end_matches('/').to_owned(),
-            credentials: Credentials::of(tls, login),
+            credentials: Credentials { tls, authorization: login },
         })
     }
 
@@ -115,17 +142,13 @@ impl Registry {
         body: Option<String>,
     ) -> Result<RegistryResponse, ClientError> {
         match self {
-            // Reads have a route of their own at the admin port, which every role may use.
-            Self::OfCluster(client) if method == Method::GET => {
-                client.get(&format!("/v1/schemas?path={}", escape(path))).await
-            }
-            Self::OfCluster(client) => {
+            Self::OfCluster(relay) => {
                 let request = RegistryRequest {
                     method: method.to_string(),
                     path: path.to_owned(),
                     body: body.unwrap_or_default(),
                 };
-                client.send("/v1/schemas", &request).await
+                relay.pass_on(request).await
             }
             Self::Other { at, prefix, credentials } => {
                 let port = AdminPort { at, credentials };

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use walrus_admin_api::{definition::Definition, schema::Subjects};
 use walrus_admin_client::Client;
 use walrus_kafka_client::{Error, ResponseError};
-use walrus_schema_client::Registry;
 
 use super::{client_ports::ClientPorts, records};
 use crate::model::unread::Part;
@@ -49,7 +48,7 @@ async fn schemas(client: &Client) -> Result<Subjects, String> {
     if client.credentials().settings().registry.is_none() {
         return Err("the context has no registry".to_owned());
     }
-    let registry = Registry::of(client).map_err(|why| why.to_string())?;
+    let registry = client.registry().map_err(|why| why.to_string())?;
     let mut subjects = registry.all("", |_, _| {}).await.map_err(|why| why.to_string())?;
     subjects.retain(|_, subject| !subject.config.is_empty() || !subject.versions.is_empty());
     Ok(subjects)

@@ -10,7 +10,7 @@ use walrus_admin_client::Client;
 use walrus_kafka_client::{
     At, Client as Kafka, Config, Error, Isolation, Limits, Reader, ResponseError,
 };
-use walrus_schema_client::{Decoder, Registry};
+use walrus_schema_client::Decoder;
 
 use super::client_ports::ClientPorts;
 use crate::{
@@ -53,7 +53,7 @@ pub(super) async fn read(
 ) -> Result<Page, ReadError> {
     let kafka = connect(admin, ports).await?.only_looking();
     let registry =
-        Registry::of(admin).map_err(|why| ReadError { why: why.to_string(), next: None })?;
+        admin.registry().map_err(|why| ReadError { why: why.to_string(), next: None })?;
     let context = reading.search.as_ref().and_then(|(query, _)| query.schema_context.as_deref());
     let decoders = &mut Decoder::both(&registry, &reading.of.topic, context);
     let page = match (&reading.search, &reading.newest) {

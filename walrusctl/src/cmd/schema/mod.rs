@@ -23,7 +23,7 @@ use crate::{
 };
 
 pub(super) async fn run(verb: Schema, client: &Client, console: &Console) -> Result<(), Failure> {
-    let registry = &Registry::of(client)?;
+    let registry = &client.registry()?;
     let journal = match registry {
         Registry::OfCluster(_) => Journal::Automatic(client),
         Registry::Other { .. } if client.observer().is_some() => Journal::Automatic(client),
@@ -76,7 +76,7 @@ pub(super) fn of_records(
     client: &Client,
     bootstrap: &Bootstrap,
 ) -> Result<Option<Registry>, Failure> {
-    let registry = Registry::of(client)?;
+    let registry = client.registry()?;
     // With `--bootstrap` the records may be in another cluster than that of the admin port, where
     // the same id means another schema. So only a registry that the context names is used then.
     let is_named = matches!(registry, Registry::Other { .. });

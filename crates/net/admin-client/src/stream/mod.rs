@@ -18,9 +18,10 @@ use walrus_admin_api::{
     group::GroupList,
     snapshot::{NodeStatsList, Snapshot},
 };
+use walrus_http::refused;
 
 pub use self::frames::{Frame, Frames, MESSAGE_BYTES_MAX, TooLong};
-use crate::{AdminPort, ClientError, error::refused};
+use crate::{AdminPort, ClientError};
 
 /// The connection is closed after this time without any data. Nodes send at least a comment every
 /// 10 s.

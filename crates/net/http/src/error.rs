@@ -44,7 +44,7 @@ impl ClientError {
     }
 
     /// One error for a request that has failed at each endpoint. An unknown outcome counts most.
-    pub(crate) fn of_all(mut all: Vec<Self>) -> Self {
+    pub fn of_all(mut all: Vec<Self>) -> Self {
         all.sort_by_key(|error| match error {
             Self::NoAnswer { .. } => 0,
             Self::Refused { .. } => 1,
@@ -75,7 +75,7 @@ impl ClientError {
 }
 
 /// The error in the body of a response.
-pub(crate) fn refused(at: &Endpoint, status: u16, bytes: &[u8]) -> ClientError {
+pub fn refused(at: &Endpoint, status: u16, bytes: &[u8]) -> ClientError {
     let endpoint = at.clone();
     match serde_json::from_slice::<ErrorDocument>(bytes) {
         Ok(ErrorDocument { error, routes }) => {

@@ -2,9 +2,12 @@
 //!
 //! This is hyper and not reqwest, whose URLs would take a group named `..` for a step in the path.
 
-use std::{error::Error, time::Duration};
+mod error;
+
+use std::{error::Error, fmt, io, time::Duration};
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use http_body_util::{BodyExt as _, Full, Limited};
 pub use hyper::Method;
 use hyper::{
@@ -12,26 +15,37 @@ use hyper::{
 };
 use hyper_util::rt::TokioIo;
 use tokio::time::timeout;
-use walrus_admin_api::Endpoint;
+use walrus_admin_api::{ApiError, Endpoint};
+use walrus_host::net::TcpStream;
 use walrus_login::Secret;
 use walrus_tls::Stream;
 
-use crate::{ClientError, Credentials};
+pub use self::error::{ClientError, refused};
 
 /// The time limit for a connection.
 const CONNECT_MAX: Duration = Duration::from_secs(2);
 /// The size limit of a response.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 
+/// How a client secures its connections, and proves who it is.
+pub trait Login: fmt::Debug + Sync {
+    /// The value of the header `Authorization` for a request that is sent now.
+    fn header(&self) -> BoxFuture<'_, Result<Option<Secret>, ApiError>>;
+
+    /// Encrypts a connection to `host`, if that uses TLS.
+    fn begin<'a>(&'a self, host: &'a str, stream: TcpStream) -> BoxFuture<'a, io::Result<Stream>>;
+}
+
 /// The admin port of a node, and the login there.
 #[derive(Debug, Clone, Copy)]
 pub struct AdminPort<'a> {
     pub at: &'a Endpoint,
-    pub credentials: &'a Credentials,
+    pub credentials: &'a dyn Login,
 }
 
 /// A connection for one request, and its login.
-pub(crate) struct Connected {
+#[derive(Debug)]
+pub struct Connected {
     stream: Stream,
     authorization: Option<Secret>,
 }
@@ -58,9 +72,9 @@ impl AdminPort<'_> {
         self.within(answer_max, exchange).await
     }
 
-    pub(crate) async fn connect(self) -> Result<Connected, ClientError> {
+    pub async fn connect(self) -> Result<Connected, ClientError> {
         // A token is renewed before the time limit of the request begins.
-        let authorization = self.credentials.authorization().header().await.map_err(|error| {
+        let authorization = self.credentials.header().await.map_err(|error| {
             ClientError::Refused { endpoint: self.at.clone(), error, lists_routes: false }
         })?;
         let connecting = async {
@@ -77,7 +91,7 @@ impl AdminPort<'_> {
     }
 
     /// Waits until the response begins.
-    pub(crate) async fn send(
+    pub async fn send(
         self,
         Connected { stream, authorization }: Connected,
         mut request: Builder,
@@ -102,16 +116,13 @@ impl AdminPort<'_> {
         sender.send_request(request).await.map_err(|why| self.no_answer(why))
     }
 
-    pub(crate) async fn whole(
-        self,
-        response: Response<Incoming>,
-    ) -> Result<(u16, Bytes), ClientError> {
+    pub async fn whole(self, response: Response<Incoming>) -> Result<(u16, Bytes), ClientError> {
         let status = response.status().as_u16();
         let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
         Ok((status, body.map_err(|why| self.no_answer(why))?.to_bytes()))
     }
 
-    pub(crate) async fn within<T>(
+    pub async fn within<T>(
         self,
         limit: Duration,
         step: impl Future<Output = Result<T, ClientError>>,
