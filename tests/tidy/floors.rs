@@ -8,7 +8,7 @@ use std::{
     process::Command,
 };
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 
 use crate::sources::root;
@@ -63,6 +63,22 @@ const BANS: &[Ban] = &[
         why: "the operator's programs reach a node only through its ports",
     },
     Ban {
+        users: &["walrusctl", "walrus-tui"],
+        used: &[
+            "storage",
+            "crates/host-bucket",
+            "crates/core/controller",
+            "crates/core/groups",
+            "crates/core/replication",
+        ],
+        why: "somebody who has only Kafka would compile the heart of the broker",
+    },
+    Ban {
+        users: &["walrusd"],
+        used: &["crates/net/admin-client", "crates/net/observer", "crates/net/sso"],
+        why: "the README's first command would compile what only the tools use",
+    },
+    Ban {
         users: &["walrusd", "walrusctl", "walrus-tui", "crates/soak/load"],
         used: &["crates/soak/simulation", "crates/soak/machines", "crates/testing"],
         why: "no shipped program contains simulated machines or test helpers",
@@ -72,16 +88,8 @@ const BANS: &[Ban] = &[
 /// The directory of each crate, with the directories of the crates that it uses directly.
 type Crates = BTreeMap<String, BTreeSet<String>>;
 
-/// The target of the dependencies that other systems leave out, as cargo prints it.
-const ONLY_LINUX: &str = r#"cfg(target_os = "linux")"#;
-
 /// What the manifests of the workspace say.
 fn workspace() -> Result<Crates> {
-    workspace_with(|_dependency| true)
-}
-
-/// As [`workspace`], with only the dependencies that `counts` accepts.
-fn workspace_with(counts: impl Fn(&Value) -> bool) -> Result<Crates> {
     let mut cargo = Command::new(env!("CARGO"));
     cargo.args(["metadata", "--no-deps", "--format-version", "1"]);
     let output = cargo.current_dir(root()).output()?;
@@ -100,7 +108,6 @@ fn workspace_with(counts: impl Fn(&Value) -> bool) -> Result<Crates> {
             // Only the crates of this repository have a path.
             if let Some(path) = dependency["path"].as_str()
                 && dependency["kind"] != "dev"
-                && counts(dependency)
             {
                 used.insert(relative(path)?);
             }
@@ -174,19 +181,6 @@ fn no_crate_reaches_one_that_is_banned_for_it() -> Result<()> {
         }
     }
     ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
-    Ok(())
-}
-
-/// The engine needs io_uring. `.ci/macos` compiles the programs, and so also finds calls that only
-/// Linux has.
-#[test]
-fn the_programs_of_operators_reach_the_storage_engine_only_on_linux() -> Result<()> {
-    let crates = workspace_with(|dependency| dependency["target"] != ONLY_LINUX)?;
-    for program in ["walrusctl", "walrus-tui"] {
-        if let Some(chain) = chain_to(&crates, program, &["storage"]) {
-            bail!("{chain}: use crates/disk, or put a dependency under [target.'{ONLY_LINUX}']");
-        }
-    }
     Ok(())
 }
 

@@ -40,7 +40,6 @@ mod pins;
 pub(crate) mod playbook;
 pub(crate) mod playbook_run;
 mod playbook_runs;
-#[cfg(target_os = "linux")]
 mod playbook_sim;
 mod principals;
 mod produce;

@@ -76,13 +76,12 @@ pub(crate) fn run(
     }
     let mut playbook = read(&given.chosen, console)?;
     let seed = given.chosen.seed.or(playbook.seed).unwrap_or_else(draw_seed);
-    #[cfg(target_os = "linux")]
     if given.against.as_deref() == Some("sim") {
         if !may_begin(given, &playbook.name, None, console)? {
             return Ok(());
         }
         let again = |seed| again(given, seed) + " --seeds 1";
-        return super::playbook_sim::run(&playbook, given, seed, again, console);
+        return super::playbook_sim::run(playbook, given, seed, again, console);
     }
     for (flag, is_given) in [
         ("--seeds", given.seeds.is_some()),

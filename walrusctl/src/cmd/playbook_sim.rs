@@ -1,13 +1,19 @@
 //! `walrusctl playbook run --against sim`: simulates a playbook with one seed after another.
 
-use std::{ops::ControlFlow, thread, time::Duration};
+use std::{
+    io::{self, Write as _},
+    path::Path,
+    process::{Command, Stdio},
+    time::Duration,
+};
 
 use serde::Serialize;
 use walrus_admin_api::Kind;
-use walrus_playbook::spec::Playbook;
-use walrus_replication_sim::playbook::{
-    Limit, Parameters, ProgressLine, Shrunk, SimulationPlan, search, shrink,
+use walrus_playbook::{
+    simulation::{FailedSeed, Request, Response},
+    spec::Playbook,
 };
+use walrus_runner::programs;
 
 use crate::{
     cli::PlaybookRun,
@@ -17,8 +23,6 @@ use crate::{
 
 /// Default of `--for`.
 const SEARCH: Duration = Duration::from_secs(60);
-/// Time limit for finding the faults that a failure needs.
-const SHRINK: Duration = Duration::from_secs(60);
 
 /// Result of a simulation.
 #[derive(Debug, Serialize)]
@@ -58,57 +62,56 @@ impl Kind for PlaybookSimulation {
 /// # Errors
 /// The simulator does not support a step of the playbook, or a check failed.
 pub(super) fn run(
-    playbook: &Playbook,
+    playbook: Playbook,
     given: &PlaybookRun,
     seed: u64,
     again: impl FnOnce(u64) -> String,
     console: &Console,
 ) -> Result<(), Failure> {
-    let plan = SimulationPlan::new(playbook, given.leave_out).map_err(|refused| {
-        let next = "skip these steps with --leave-out, or use --against local";
-        Failure::new(
-            Exit::Refused,
-            "the simulator does not support this playbook",
-            refused.what.join("; "),
-        )
-        .next(next)
+    let unlimited = if given.seeds.is_some() { Duration::MAX } else { SEARCH };
+    let request = Request {
+        playbook,
+        leave_out: given.leave_out,
+        seed,
+        seeds_max: given.seeds.unwrap_or(u64::MAX),
+        time_max: given.duration.unwrap_or(unlimited),
+        shows_progress: !console.is_quiet(),
+    };
+    let program = programs::find("walrus-load")?;
+    let response = ask(&program, &request).map_err(|why| {
+        let what = format!("{} has not simulated the playbook", program.display());
+        Failure::new(Exit::Failed, what, why)
+            .next("use the walrus-load of this walrusctl's version")
     })?;
-    let limit = match (given.seeds, given.duration) {
-        (None, None) => Limit { seeds: u64::MAX, time: SEARCH },
-        (seeds, time) => {
-            Limit { seeds: seeds.unwrap_or(u64::MAX), time: time.unwrap_or(Duration::MAX) }
+    let searched = match response {
+        Response::Searched(searched) => searched,
+        Response::Unsupported(steps) => {
+            let what = "the simulator does not support this playbook";
+            let next = "skip these steps with --leave-out, or use --against local";
+            return Err(Failure::new(Exit::Refused, what, steps.join("; ")).next(next));
         }
     };
-    let threads = thread::available_parallelism().map_or(1, usize::from);
-    let mut line = (!console.is_quiet()).then(ProgressLine::stderr);
-    let first = Parameters { seed, ..Parameters::default() };
-    let (progress, found) = search(&plan, &first, limit, threads, &mut |so_far| {
-        line.as_mut().map_or(ControlFlow::Continue(()), |line| line.show(so_far))
-    });
-    if let Some(line) = line {
-        line.end();
-    }
-    if found.is_none() && progress.seeds == 0 {
-        let why = format!("no simulation finished within {} s", progress.took.as_secs());
+    if searched.failure.is_none() && searched.seeds == 0 {
+        let why = format!("no simulation finished within {} s", searched.took.as_secs());
         let next = "allow more time with --for, or set a count with --seeds";
         return Err(Failure::new(Exit::NotProven, "not proven", why).next(next));
     }
-    let failure = found.map(|found| {
-        let shrunk = shrink(&plan, &found, SHRINK);
-        SimulatedFailure::new(&shrunk, again(found.parameters.seed))
+    let failure = searched.failure.map(|FailedSeed { seed, faults, what, words }| {
+        SimulatedFailure { seed, faults, what, again: again(seed), words }
     });
+    let summary = searched.summary;
     let result = PlaybookSimulation {
         first_seed: seed,
-        seeds: progress.seeds,
-        simulated_ms: u64::try_from(progress.simulated.as_millis()).unwrap_or(u64::MAX),
-        faults: progress.faults,
-        records: progress.acked,
-        left_out: plan.left_out().to_vec(),
+        seeds: searched.seeds,
+        simulated_ms: u64::try_from(searched.simulated.as_millis()).unwrap_or(u64::MAX),
+        faults: searched.faults,
+        records: searched.records,
+        left_out: searched.left_out,
         failure,
     };
     console.show(&result, |result| {
         let left_out = result.left_out.iter().map(|what| format!("left out: {what}\n"));
-        let text = left_out.collect::<String>() + &format!("{progress}, from seed {seed} on\n");
+        let text = left_out.collect::<String>() + &format!("{summary}, from seed {seed} on\n");
         match &result.failure {
             None => text + "all checks passed\n",
             Some(failure) => format!("{text}{}again  {}\n", failure.words, failure.again),
@@ -123,16 +126,17 @@ pub(super) fn run(
     }
 }
 
-impl SimulatedFailure {
-    fn new(shrunk: &Shrunk, again: String) -> Self {
-        let happened = shrunk.result.happened.iter().map(|event| event.what.clone());
-        let broken = shrunk.result.broken.as_ref().map(ToString::to_string).unwrap_or_default();
-        Self {
-            seed: shrunk.parameters.seed,
-            faults: happened.collect(),
-            what: broken.lines().next().unwrap_or_default().to_owned(),
-            again,
-            words: shrunk.to_string(),
-        }
+/// Runs the simulator in `program`, whose progress and errors go to this standard error.
+fn ask(program: &Path, request: &Request) -> io::Result<Response> {
+    let mut command = Command::new(program);
+    let mut child = command.arg("simulate").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+    // The simulator stops when this pipe is closed, so it does not outlive this process.
+    let mut input = child.stdin.take().expect("it is piped");
+    let sent = writeln!(input, "{}", serde_json::to_string(request)?);
+    let output = child.wait_with_output()?;
+    if !output.status.success() {
+        return Err(io::Error::other(format!("it has ended with {}", output.status)));
     }
+    sent?;
+    Ok(serde_json::from_slice(&output.stdout)?)
 }

@@ -13,6 +13,7 @@
 //! | [`verify`] | checks that every acknowledged record is stored once, at its offset |
 //! | [`groups`] | measures commits, heartbeats and rebalances of consumer groups |
 //! | [`work`] | runs the workloads of playbooks, and reads everything back at the end |
+//! | [`simulate`] | runs a playbook in the simulator of replication, without a cluster |
 //! | [`floor`] | serves producers with the least work that a flushing broker must do |
 //! | [`topic`] | creates and deletes topics |
 //!
@@ -35,6 +36,7 @@ pub mod produce;
 pub mod requests;
 pub mod retry;
 pub mod roundtrip;
+pub mod simulate;
 pub mod spread;
 pub mod topic;
 pub mod verify;

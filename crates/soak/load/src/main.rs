@@ -28,6 +28,7 @@ use walrus_load::pauses::{self, PausesSettings};
 use walrus_load::produce::{self, ProduceSettings};
 use walrus_load::requests::{self, RequestsSettings};
 use walrus_load::roundtrip::{self, RoundtripSettings};
+use walrus_load::simulate;
 use walrus_load::topic::{self, Topics};
 use walrus_load::verify::{History, VerifyProducer, VerifySettings, read_back};
 use walrus_load::work::{self, ReadBackSettings, WitnessSettings, WorkSettings};
@@ -127,6 +128,8 @@ enum Command {
     ReadBack(ReadBackSettings),
     /// Carry out the steps on standard input around a fault of a playbook
     Witness(WitnessSettings),
+    /// Simulate the playbook on standard input, for walrusctl playbook run --against sim
+    Simulate,
     /// Serve producers with nothing but a write and a flush, as the floor of a benchmark
     #[command(after_help = FLOOR_EXAMPLE)]
     Floor(FloorSettings),
@@ -237,6 +240,7 @@ fn main() -> Result<ExitCode> {
         Command::Work(settings) => work::run(&cli.cluster, &settings)?,
         Command::ReadBack(settings) => output.write(&work::read_back(&cli.cluster, &settings)?)?,
         Command::Witness(settings) => work::witness(&cli.cluster, &settings)?,
+        Command::Simulate => output.write(&simulate::run()?)?,
         Command::Floor(settings) => floor::run(&settings)?,
         Command::CheckProperties => {
             cli.cluster.admin()?.create_native_config()?;

@@ -18,6 +18,7 @@ pub mod requires;
 pub mod rounds;
 pub mod run;
 pub mod schema;
+pub mod simulation;
 pub mod spec;
 pub mod template;
 pub mod timeline;
