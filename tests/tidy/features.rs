@@ -6,6 +6,16 @@ use std::{collections::BTreeSet, process::Command};
 use anyhow::{Result, ensure};
 
 const PROGRAMS: [&str; 4] = ["walrusd", "walrusctl", "walrus-tui", "walrus-load"];
+/// The crates whose dependencies take minutes to compile.
+const LARGE: [&str; 7] = [
+    "walrus-broker",
+    "walrus-frontend",
+    "walrus-operator",
+    "walrusd",
+    "walrusctl",
+    "walrus-tui",
+    "walrus-tests",
+];
 
 /// Each package that these flags select, with its features.
 fn packages(flags: &[&str]) -> Result<BTreeSet<String>> {
@@ -38,5 +48,17 @@ fn a_program_built_alone_shares_every_dependency_with_the_whole_workspace() -> R
          crates/deps/Cargo.toml:\n{}",
         twice.join("\n")
     );
+    Ok(())
+}
+
+/// CONTRIBUTING.md names `cargo test -p CRATE` as the quickest check.
+#[test]
+fn the_tests_of_a_large_crate_share_every_dependency_with_the_whole_workspace() -> Result<()> {
+    let all = packages(&["--workspace", "--edges", "normal,build,dev"])?;
+    for name in LARGE {
+        let alone = packages(&["-p", name, "--edges", "normal,build,dev"])?;
+        let twice: Vec<_> = alone.difference(&all).collect();
+        ensure!(twice.is_empty(), "cargo test -p {name} builds these a second time: {twice:#?}");
+    }
     Ok(())
 }

@@ -13,4 +13,5 @@ mod manual;
 mod packing;
 mod sizes;
 mod sources;
+mod targets;
 mod words;
