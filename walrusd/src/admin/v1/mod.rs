@@ -28,6 +28,7 @@
 //! of requests and responses, `walrus_operator::operations` for changes.
 
 mod answer;
+mod boxed;
 mod bucket;
 mod charts;
 mod clients;
@@ -65,7 +66,7 @@ use axum::{
 use walrus_metadata::security::Role;
 
 pub(super) use self::answer::{Refused, Sent, live, refusal};
-use self::{playbooks::Playbooks, stream::Hub};
+use self::{boxed::Boxed, playbooks::Playbooks, stream::Hub};
 use super::sources::Sources;
 
 /// What a caller needs for a route. Each includes those before it.
@@ -100,7 +101,7 @@ macro_rules! routes {
 
         pub(super) fn router() -> Router<Sources> {
             Router::new()
-                $(.route($path, on(MethodFilter::$method, $handler)))+
+                $(.route($path, on(MethodFilter::$method, Boxed::new($handler))))+
                 .layer(Extension(Hub::default()))
                 .layer(Extension(Playbooks::default()))
         }
