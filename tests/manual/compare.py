@@ -27,7 +27,7 @@ INCIDENTAL = re.compile(
     # Progress, which a command reports when it has to wait.
     r"[a-z][a-z ,]*: \d+ of \d+(: .*)?$|searched \d+ of \d+ offsets|waiting: "
     # What walrusd says about the machine.
-    r"|\S+ +WARN \S+ (the limit of open files|no io_uring here)"
+    r"|\S+ +WARN \S+ (the limit of open files|no io_uring here|this walrusd is not optimised)"
 )
 # An error of one of the programs, or a verdict that sets the exit status.
 FAILURE = re.compile(r"walrus(d|ctl|-tui|-load): |(DEGRADED|FAILED): |NOT SAFE ")

@@ -18,7 +18,7 @@ const NOT_RUN: [(&str, &str); 12] = [
     ("endless", "goes on until it is interrupted"),
     ("kafka-tools", "needs Kafka's scripts; tests/interop/tools/run runs the same tools"),
     ("kubernetes", "needs a Kubernetes cluster; tests/interop/kubernetes/run runs it"),
-    ("long", "takes minutes; .ci/run and .ci/long run playbooks"),
+    ("long", "takes minutes; .ci/full and .ci/long run playbooks"),
     ("root", "installs programs and services on the machine"),
     (
         "secured",
@@ -47,7 +47,7 @@ fn pages() -> Result<Vec<File>> {
 #[test]
 fn the_two_commands_are_the_documented_ones() -> Result<()> {
     let readme = read("README.md")?;
-    ensure!(readme.contains("```sh run\ncargo run --release -p walrusd\n```"));
+    ensure!(readme.contains("```sh run\ncargo run -p walrusd\n```"));
     ensure!(readme.contains("```sh test\ncargo test --workspace\n```"));
     Ok(())
 }

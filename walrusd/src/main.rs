@@ -31,6 +31,10 @@ const NOT_IMPORTED: u8 = 2;
 /// The exit status of `walrusd config check` when a node would not start.
 const NOT_ACCEPTED: u8 = 2;
 
+/// The README's first command makes such a build, and nobody should judge Walrus' speed by it.
+const NOT_OPTIMISED: &str = "this walrusd is not optimised; for real use and for any measurement, \
+                             run: cargo run --release -p walrusd";
+
 fn main() -> ExitCode {
     let args = Args::parse();
     match args.command {
@@ -77,7 +81,10 @@ fn main() -> ExitCode {
     }
 }
 
-fn run_node(config: Config) -> anyhow::Result<()> {
+fn run_node(mut config: Config) -> anyhow::Result<()> {
+    if cfg!(debug_assertions) {
+        config.warnings.push(NOT_OPTIMISED.to_owned());
+    }
     if let Some(budget_bytes) = config.memory_budget {
         allocator::keep_within(budget_bytes)
             .context("cannot start the thread that frees memory")?;

@@ -122,6 +122,17 @@ impl Drop for Node {
 }
 
 #[test]
+fn a_node_that_is_not_optimised_says_so_once_and_names_the_other_build() {
+    let root = tempfile::tempdir().unwrap();
+    let node = Node::start(root.path(), &[]);
+    node.signal(Signal::TERM);
+    let (_, log) = node.end();
+    let said =
+        log.lines().filter(|line| line.contains("not optimised") && line.contains("--release"));
+    assert_eq!(said.count(), usize::from(cfg!(debug_assertions)), "{log}");
+}
+
+#[test]
 fn a_node_without_settings_says_what_it_is_and_stops_when_asked() {
     let root = tempfile::tempdir().unwrap();
     for (signal, start) in [(Signal::TERM, 1), (Signal::INT, 2)] {
