@@ -34,6 +34,7 @@ fn highest(charts: &Value, measure: &str) -> f64 {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn charts_survive_a_restart_and_name_a_node_that_is_down() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

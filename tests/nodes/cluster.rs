@@ -75,7 +75,7 @@ fn whole(cluster: &Cluster, topic: &str) -> Result<Duration> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn nodes_that_are_told_of_each_other_form_one_cluster_and_find_it_again() -> Result<()> {
     let folder = folder()?;
     let mut cluster = three(&folder)?;
@@ -111,7 +111,7 @@ fn a_cluster_of_one_is_joined_through_any_member() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_node_without_its_folder_is_sent_away_with_both_storage_ids() -> Result<()> {
     let folder = folder()?;
     let mut cluster = three(&folder)?;
@@ -195,7 +195,7 @@ fn partitions_spread_over_the_nodes_and_assignments_are_kept() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn producers_go_on_when_any_node_is_killed_and_nothing_acked_is_lost() -> Result<()> {
     let folder = folder()?;
     let mut cluster = rolling(&folder)?;
@@ -214,7 +214,7 @@ fn producers_go_on_when_any_node_is_killed_and_nothing_acked_is_lost() -> Result
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn with_several_connections_to_each_node_a_killed_leader_costs_no_record() -> Result<()> {
     let folder = folder()?;
     let settings = small_segments().yaml("raft: { replication-connections: 3 }");
@@ -298,7 +298,7 @@ fn kill_and_see(cluster: &mut Cluster, victim: i32, asked: i32) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_whole_cluster_that_was_killed_has_everything_when_it_is_back() -> Result<()> {
     let folder = folder()?;
     let mut cluster = rolling(&folder)?;
@@ -357,7 +357,7 @@ mod timing {
     use super::*;
 
     #[test]
-    #[ignore = "takes seconds: .ci/run runs it"]
+    #[ignore = "takes seconds: .ci/full runs it"]
     fn a_frozen_node_is_replaced_and_finds_itself_fenced_when_it_goes_on() -> Result<()> {
         let folder = folder()?;
         let mut cluster = Cluster::start(folder.path(), NODES, &small_segments())?;

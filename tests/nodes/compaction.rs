@@ -83,7 +83,7 @@ fn read_until(
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_newest_value_of_every_key_stays_and_nothing_else_while_nodes_are_killed() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::with(SETTINGS))?;
@@ -108,7 +108,7 @@ fn the_newest_value_of_every_key_stays_and_nothing_else_while_nodes_are_killed()
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn an_open_or_aborted_transaction_replaces_no_value() -> Result<()> {
     let folder = folder()?;
     let mut node = Node::start(&folder.path().join("data"), NodeSettings::with(SETTINGS))?;
@@ -197,7 +197,7 @@ fn compact_two_partitions(threads: usize) -> Result<Compacted> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn two_threads_compact_two_partitions_at_once_with_the_result_of_one() -> Result<()> {
     let alone = compact_two_partitions(1)?;
     let together = compact_two_partitions(2)?;

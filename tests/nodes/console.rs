@@ -210,7 +210,7 @@ fn group_and_others(terminal: &mut Terminal, cluster: &Cluster) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_console_shows_what_three_nodes_do_and_what_becomes_of_a_leader_that_is_killed() -> Result<()> {
     let folder = folder()?;
     let addresses = Addresses::free(3)?;
@@ -385,7 +385,7 @@ mod timing {
     use super::*;
 
     #[test]
-    #[ignore = "takes seconds: .ci/run runs it"]
+    #[ignore = "takes seconds: .ci/full runs it"]
     fn what_was_recorded_is_played_stepped_through_and_left() -> Result<()> {
         let folder = folder()?;
         let file = folder.path().join("some.rec");

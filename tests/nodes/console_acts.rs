@@ -104,7 +104,7 @@ fn drain(terminal: &mut Terminal, cluster: &Cluster) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_console_rolls_over_and_drains_by_plans_and_its_recording_shows_it() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

@@ -59,7 +59,7 @@ fn one_screen_has_the_first_complete_round_or_says_that_only_walrus_has_it() -> 
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_console_reads_records_and_switches_between_kafka_and_walrus() -> Result<()> {
     let folder = folder()?;
     let node = node_with_lag(folder.path())?;

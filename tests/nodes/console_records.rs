@@ -80,7 +80,7 @@ fn the_latest_records_of_a_partition_are_read_in_three_formats_and_never_recorde
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_client_port_that_cannot_be_reached_is_named_with_what_to_do() -> Result<()> {
     let folder = folder()?;
     // Nobody listens there.

@@ -11,7 +11,7 @@ use walrus_tests::{
 const CHOOSE: &str = "\x1b[C\r";
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn each_command_shows_its_plan_and_acts_only_when_it_is_confirmed() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start(folder.path(), 1, &NodeSettings::default())?;
@@ -56,7 +56,7 @@ fn each_command_shows_its_plan_and_acts_only_when_it_is_confirmed() -> Result<()
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_row_is_edited_in_the_editor_and_the_journal_undoes_the_change() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start(folder.path(), 1, &NodeSettings::default())?;

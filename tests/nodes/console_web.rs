@@ -150,7 +150,7 @@ fn a_recording_has_a_url_for_each_moment_and_cannot_be_changed() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_deletion_needs_the_name_and_the_past_still_has_the_topic() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start(folder.path(), 1, &NodeSettings::default())?;
@@ -183,7 +183,7 @@ fn a_deletion_needs_the_name_and_the_past_still_has_the_topic() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn what_has_happened_to_a_record_is_on_the_pages_and_in_a_bundle() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start(folder.path(), 1, &NodeSettings::default())?;
@@ -220,7 +220,7 @@ fn what_has_happened_to_a_record_is_on_the_pages_and_in_a_bundle() -> Result<()>
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_plan_is_refused_if_what_it_shows_has_changed() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start(folder.path(), 1, &NodeSettings::default())?;

@@ -54,7 +54,7 @@ fn settle(members: &[&BaseConsumer], shares: &[usize]) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn members_share_the_topics_of_an_expression_also_after_a_restart() -> Result<()> {
     let folder = folder()?;
     let mut node = Node::start(&folder.path().join("data"), NodeSettings::with(SETTINGS))?;

@@ -302,7 +302,7 @@ fn offsets_are_listed_deleted_and_told_by_epoch_in_every_version() -> Result<()>
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn producer_ids_are_never_given_twice() -> Result<()> {
     let mut broker = Broker::start()?;
     let mut given = BTreeSet::new();

@@ -15,12 +15,12 @@ use walrus_tests::{Node, NodeSettings, fault::seeded, folder, load::Load};
 fn rounds() -> Result<u32> {
     match std::env::var("WALRUS_CRASH_ROUNDS") {
         Ok(rounds) => rounds.parse().context("WALRUS_CRASH_ROUNDS must be a number"),
-        Err(_) => Ok(20),
+        Err(_) => Ok(walrus_testing::seeds::sample(20)),
     }
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn what_was_acked_survives_kill_9_at_any_point() -> Result<()> {
     let rounds = rounds()?;
     let mut random = seeded();
@@ -91,7 +91,7 @@ fn what_was_acked_survives_kill_9_at_any_point() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_start_without_the_whole_write_ahead_log_is_an_event_that_names_the_topics() -> Result<()> {
     let folder = folder()?;
     let mut node = Node::start(&folder.path().join("data"), NodeSettings::default())?;

@@ -87,7 +87,7 @@ fn retention_deletes_old_records_after_compaction_has_joined_segments() -> Resul
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_value_that_compaction_has_removed_leaves_every_file() -> Result<()> {
     let folder = folder()?;
     let configs = [("cleanup.policy", "compact"), ("max.compaction.lag.ms", "1000")];
@@ -120,7 +120,7 @@ fn is_reported(node: &Node, code: &str, mend: impl FnOnce() -> std::io::Result<(
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn health_says_when_deleted_records_cannot_be_erased() -> Result<()> {
     let folder = folder()?;
     let (node, mut client) = start(folder.path(), &[("segment.ms", "1000")])?;
@@ -134,7 +134,7 @@ fn health_says_when_deleted_records_cannot_be_erased() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn health_says_when_compaction_keeps_failing() -> Result<()> {
     let folder = folder()?;
     let (mut node, mut client) = start(folder.path(), &[])?;
@@ -171,7 +171,7 @@ fn compaction_goes_on_when_the_disk_is_full() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_transaction_ends_on_a_full_disk_and_an_abort_succeeds_only_with_its_markers() -> Result<()> {
     let folder = folder()?;
     let (node, mut client) = start(folder.path(), &[])?;

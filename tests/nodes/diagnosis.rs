@@ -167,7 +167,7 @@ fn a_client_pushes_metrics_only_where_a_subscription_asks_for_them() -> Result<(
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn an_advertised_address_that_leads_elsewhere_is_broken_and_that_of_a_further_listener_untested()
 -> Result<()> {
     let folder = folder()?;

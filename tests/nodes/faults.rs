@@ -155,7 +155,7 @@ fn is_traced(pid: u32) -> Result<bool> {
 }
 
 #[test]
-#[ignore = "needs further programs: .ci/run runs it"]
+#[ignore = "needs further programs: .ci/full runs it"]
 fn a_failed_flush_is_never_acked_and_ends_the_node_with_the_reason() -> Result<()> {
     let folder = tempfile::tempdir()?;
     // On a disk whose flushes take a millisecond, io_uring flushes without a call that strace sees.
@@ -186,7 +186,7 @@ fn a_failed_flush_is_never_acked_and_ends_the_node_with_the_reason() -> Result<(
 }
 
 #[test]
-#[ignore = "needs further programs: .ci/run runs it"]
+#[ignore = "needs further programs: .ci/full runs it"]
 fn nothing_is_stored_twice_when_flushes_fail_under_an_idempotent_producer() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut node = Node::start(&folder.path().join("data"), NodeSettings::default())?;

@@ -32,7 +32,7 @@ fn begin_request(node: &Node) -> Result<TcpStream> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn describe_cluster_lists_a_fenced_node_only_on_request() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -59,7 +59,7 @@ mod timing {
 
     /// Two writers of the metadata log overwrite each other's entries.
     #[test]
-    #[ignore = "takes seconds: .ci/run runs it"]
+    #[ignore = "takes seconds: .ci/full runs it"]
     fn a_fenced_node_closes_its_metadata_log_although_a_request_is_in_progress() -> Result<()> {
         let folder = folder()?;
         let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

@@ -24,7 +24,7 @@ use walrus_wire::kafka_protocol::{
 const FETCHED: &str = "walrus_fetched_bytes_total";
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_consumer_gets_every_record_once_from_its_rack_and_then_from_the_leader() -> Result<()> {
     let folder = folder()?;
     let in_rack = |id| NodeSettings::default().flag("--rack", format!("zone-{id}"));
@@ -79,7 +79,7 @@ fn fetch(cluster: &Cluster, node: i32, library: &'static str, epoch: i32) -> Res
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn librdkafka_is_sent_to_the_leader_if_it_knows_the_leader_and_asks_another_node() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start_each(folder.path(), 3, |_| NodeSettings::default())?;

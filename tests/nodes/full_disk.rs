@@ -157,7 +157,7 @@ fn run() -> Result<()> {
 
 /// Starts on a disk that is full up to its reserve, and says so.
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_group_reads_and_commits_from_a_full_disk() -> Result<()> {
     let folder = folder()?;
     let settings = NodeSettings::with(SETTINGS);
@@ -189,7 +189,7 @@ fn a_group_reads_and_commits_from_a_full_disk() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_disk_that_fills_among_three_costs_no_send_and_no_commit() -> Result<()> {
     lab::inside(&["walrusd"], run)
 }

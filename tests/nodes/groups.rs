@@ -169,7 +169,7 @@ fn told_coordinator(client: &mut RawClient, group: &str) -> Result<Option<i32>> 
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_consumer_that_asks_the_former_coordinator_for_its_offsets_still_reads() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -193,7 +193,7 @@ fn a_consumer_that_asks_the_former_coordinator_for_its_offsets_still_reads() -> 
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn members_share_a_topic_and_the_next_ones_go_on_where_they_committed() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -219,7 +219,7 @@ fn members_share_a_topic_and_the_next_ones_go_on_where_they_committed() -> Resul
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_coordinator_that_is_killed_costs_neither_a_commit_nor_a_rebalance() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -258,7 +258,7 @@ fn a_coordinator_that_is_killed_costs_neither_a_commit_nor_a_rebalance() -> Resu
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_log_of_commits_is_written_anew_and_the_next_coordinator_reads_that() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = NodeSettings::with("groups: { offsets-partitions: 1, spent-records-max: 100 }");
@@ -293,7 +293,7 @@ fn a_log_of_commits_is_written_anew_and_the_next_coordinator_reads_that() -> Res
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn commits_outlive_the_death_of_all_nodes() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -308,7 +308,7 @@ fn commits_outlive_the_death_of_all_nodes() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn commits_outlive_a_node_that_is_alone() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = Cluster::start(folder.path(), 1, &NodeSettings::default())?;
@@ -326,7 +326,7 @@ fn commits_outlive_a_node_that_is_alone() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_topic_that_is_deleted_while_nobody_coordinates_takes_its_offsets_along() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = Cluster::start(folder.path(), 1, &NodeSettings::default())?;
@@ -380,7 +380,7 @@ fn until_told(cluster: &Cluster, group: &str, topic: &str, expected: i64) -> Res
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_static_member_that_comes_back_disturbs_nobody() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -402,7 +402,7 @@ mod timing {
     use super::*;
 
     #[test]
-    #[ignore = "has faults: .ci/run runs it"]
+    #[ignore = "has faults: .ci/full runs it"]
     fn nobody_is_sent_back_to_a_coordinator_that_is_known_to_be_gone() -> Result<()> {
         let folder = tempfile::tempdir()?;
         let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

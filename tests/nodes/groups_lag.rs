@@ -97,7 +97,7 @@ fn is_scraped(cluster: &Cluster) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn what_retention_took_unread_is_lost_and_said_to_be() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = NodeSettings::default().env("WALRUS_MONITOR_CHECK_MS", 200);
@@ -153,7 +153,7 @@ mod timing {
     use super::*;
 
     #[test]
-    #[ignore = "takes seconds: .ci/run runs it"]
+    #[ignore = "takes seconds: .ci/full runs it"]
     fn every_node_tells_what_a_group_that_stopped_has_to_read_and_when_it_will_be_gone()
     -> Result<()> {
         let folder = tempfile::tempdir()?;

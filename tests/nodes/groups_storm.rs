@@ -175,7 +175,7 @@ fn settings() -> NodeSettings {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_storm_of_joins_and_a_flood_of_commits_cost_a_producer_nothing() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), 3, &settings())?;

@@ -17,7 +17,7 @@ const COPY_DISABLE: &str = "remote.log.copy.disable";
 const TOPIC_RESOURCE: i8 = 2;
 
 #[test]
-#[ignore = "kills a node"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_partition_that_is_first_used_after_the_death_of_its_only_follower_takes_records() -> Result<()>
 {
     let folder = folder()?;
@@ -62,7 +62,7 @@ fn a_partition_that_is_first_used_after_the_death_of_its_only_follower_takes_rec
 }
 
 #[test]
-#[ignore = "kills a node"]
+#[ignore = "has faults: .ci/full runs it"]
 fn an_open_segment_from_before_a_restart_is_uploaded_if_its_upload_is_enabled_later() -> Result<()>
 {
     let folder = folder()?;

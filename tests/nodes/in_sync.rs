@@ -87,7 +87,7 @@ impl World {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn the_metric_of_members_in_sync_follows_one_that_is_killed_and_comes_back() -> Result<()> {
     let mut world = World::new()?;
     world.cluster.node_mut(world.victim).kill()?;
@@ -98,7 +98,7 @@ fn the_metric_of_members_in_sync_follows_one_that_is_killed_and_comes_back() -> 
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_member_that_lives_and_stores_nothing_is_in_sync_by_no_node_until_it_caught_up() -> Result<()> {
     let mut world = World::new()?;
     // Less than that is free on every disk: it is full from its next start on.

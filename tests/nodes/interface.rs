@@ -57,7 +57,7 @@ fn gone(owner: &str, before: &Names, now: &Names) -> Vec<String> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn every_flag_setting_and_variable_of_the_released_versions_is_there() -> Result<()> {
     let mut lost = Vec::new();
     for (line, flags) in released_names_by_owner("commands")? {

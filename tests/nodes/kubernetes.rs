@@ -172,7 +172,7 @@ impl Drop for Pod<'_> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_pods_of_the_manifest_found_a_cluster_and_a_further_one_joins_it() -> Result<()> {
     lab::inside(&["walrusd", "walrusctl"], || {
         let manifest = Manifest::read()?;

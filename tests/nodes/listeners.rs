@@ -136,7 +136,7 @@ fn a_client_finds_every_node_by_the_listener_through_which_it_came() -> Result<(
 
 /// As in a cluster where some nodes are still of a version without listeners.
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_node_without_the_listener_is_left_out_and_named_in_the_log() -> Result<()> {
     let net = Net::start(&[1, 2])?;
     let expected = inside(&[1, 2]);

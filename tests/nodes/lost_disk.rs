@@ -58,7 +58,7 @@ fn removals(cluster: &Cluster, through: i32) -> Result<usize> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn the_first_of_three_comes_back_empty_and_gets_its_vote_and_its_copies_again() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &rolling())?;
@@ -96,7 +96,7 @@ fn the_first_of_three_comes_back_empty_and_gets_its_vote_and_its_copies_again() 
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_node_waits_while_its_old_disk_has_the_only_copy() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &rolling())?;
@@ -117,7 +117,7 @@ fn a_node_waits_while_its_old_disk_has_the_only_copy() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn two_empty_nodes_of_three_wait_until_the_quorum_is_back() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &rolling())?;
@@ -133,7 +133,7 @@ fn two_empty_nodes_of_three_wait_until_the_quorum_is_back() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn two_empty_nodes_of_five_are_both_replaced() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 5, &rolling())?;
@@ -149,7 +149,7 @@ fn two_empty_nodes_of_five_are_both_replaced() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn founders_that_are_all_empty_create_no_cluster_while_a_later_node_runs() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &rolling())?;
@@ -160,7 +160,7 @@ fn founders_that_are_all_empty_create_no_cluster_while_a_later_node_runs() -> Re
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn empty_nodes_with_the_setting_still_create_a_cluster() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::with(REPLACES))?;
@@ -169,7 +169,7 @@ fn empty_nodes_with_the_setting_still_create_a_cluster() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_second_node_with_the_same_id_replaces_neither_a_running_nor_a_restarting_one() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &rolling())?;
@@ -186,7 +186,7 @@ fn a_second_node_with_the_same_id_replaces_neither_a_running_nor_a_restarting_on
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn among_older_nodes_an_empty_node_waits_and_names_the_command() -> Result<()> {
     let folder = folder()?;
     let Some(old) = released::walrusd(folder.path())? else {

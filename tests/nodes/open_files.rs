@@ -64,7 +64,7 @@ fn write_without_descriptors(node: &Node, client: &mut RawClient, connections: u
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn neither_many_partitions_nor_many_connections_stop_a_node() -> Result<()> {
     for connections in [0, FILES_MAX] {
         let folder = tempfile::tempdir()?;

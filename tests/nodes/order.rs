@@ -44,7 +44,7 @@ fn burst(node: &Node, topic: &str) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_slow_disk_slows_producers_and_refuses_nothing() -> Result<()> {
     // In the second case the batches wait for a roll, and reach the log all at once.
     for (topic, entries) in [("plain", "1000"), ("rolling", "2")] {

@@ -74,6 +74,7 @@ fn a_fetch_returns_as_many_batches_as_fit_its_limit() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn consumers_that_read_nothing_are_closed_and_named_when_others_need_their_memory() -> Result<()> {
     let folder = folder()?;
     let node = node_with_topic(&folder, "")?;
@@ -118,7 +119,7 @@ fn requests_that_never_end_are_closed_and_named_when_others_need_their_memory() 
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn groups_that_do_not_fit_the_memory_stay_unloaded_with_a_finding_and_are_not_lost() -> Result<()> {
     let folder = folder()?;
     let mut node = node_with_topic(&folder, "groups: {offsets-partitions: 1}")?;

@@ -73,7 +73,7 @@ fn holders(cluster: &Cluster, topic: &str, partitions: usize) -> Result<BTreeSet
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_reassignment_outlasts_the_balance_and_a_drain_until_its_pin_is_released() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -101,7 +101,7 @@ fn a_reassignment_outlasts_the_balance_and_a_drain_until_its_pin_is_released() -
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_node_that_reassignments_have_emptied_stays_empty_and_loses_its_sealed_segments() -> Result<()>
 {
     let folder = folder()?;
@@ -142,7 +142,7 @@ fn a_node_that_reassignments_have_emptied_stays_empty_and_loses_its_sealed_segme
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn leaders_return_to_their_rack_and_a_dead_node_is_missed_until_it_has_its_copies() -> Result<()> {
     let folder = folder()?;
     let in_own_rack = |id: i32| NodeSettings::default().flag("--rack", format!("zone-{id}"));

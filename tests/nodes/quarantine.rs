@@ -116,7 +116,7 @@ fn with_older_metadata(
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn what_older_metadata_lacks_is_kept_and_can_be_recovered() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, "")?;
@@ -176,7 +176,7 @@ fn what_older_metadata_lacks_is_kept_and_can_be_recovered() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn the_quarantine_leaves_a_disk_that_drains_and_goes_with_its_records() -> Result<()> {
     let folder = folder()?;
     let second = folder.path().join("second");
@@ -209,7 +209,7 @@ fn the_quarantine_leaves_a_disk_that_drains_and_goes_with_its_records() -> Resul
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn compaction_saves_a_transaction_whose_commit_a_recovery_has_left_out() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, "segments: { check-ms: 200 }")?;
@@ -257,7 +257,7 @@ fn first_disk(cluster: &Cluster) -> Result<String> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn deletions_while_a_node_is_down_leave_nothing() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 3, "segments: { pruned-keep-ms: 0 }")?;
@@ -281,7 +281,7 @@ fn deletions_while_a_node_is_down_leave_nothing() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_node_that_returns_keeps_what_was_given_up_without_it() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 3, "")?;

@@ -72,7 +72,7 @@ fn check(cluster: &Cluster, cause: &str, payloads: [u64; 3]) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_bytes_of_clients_and_followers_count_by_the_rack_of_the_other_end() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start_each(folder.path(), 3, in_rack)?;
@@ -121,7 +121,7 @@ fn the_bytes_of_clients_and_followers_count_by_the_rack_of_the_other_end() -> Re
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_read_through_another_node_and_a_copy_have_causes_of_their_own() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start_each(folder.path(), 4, in_rack)?;

@@ -53,7 +53,7 @@ fn has_only_the_committed_record(cluster: &Cluster) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn read_committed_goes_on_with_a_new_leader_of_an_empty_segment() -> Result<()> {
     for is_killed in [true, false] {
         let folder = folder()?;
@@ -99,7 +99,7 @@ fn a_stored_state_without_its_aborted_transactions_is_made_again() -> Result<()>
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_partition_that_cannot_be_read_says_so_to_client_log_metric_and_health() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

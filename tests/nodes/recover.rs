@@ -53,7 +53,7 @@ fn rolling() -> NodeSettings {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn one_of_three_goes_on_as_planned_and_the_others_return_only_empty() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &rolling())?;
@@ -99,7 +99,7 @@ fn one_of_three_goes_on_as_planned_and_the_others_return_only_empty() -> Result<
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_replicas_of_all_survivors_count_and_the_newest_metadata_is_used() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 5, &rolling())?;
@@ -137,7 +137,7 @@ fn the_replicas_of_all_survivors_count_and_the_newest_metadata_is_used() -> Resu
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn at_the_cut_groups_skip_nothing_and_open_transactions_are_aborted() -> Result<()> {
     let folder = folder()?;
     let settings = NodeSettings::default();
@@ -182,7 +182,7 @@ fn at_the_cut_groups_skip_nothing_and_open_transactions_are_aborted() -> Result<
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_plan_says_what_only_a_restore_would_keep_or_that_it_does_not_know() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &rolling())?;

@@ -53,7 +53,7 @@ fn take(cluster: &Cluster, through: i32, entries: std::ops::Range<u32>) -> Resul
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn what_one_node_had_alone_is_copied_to_those_that_join_and_outlives_its_disk() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = Cluster::of(Node::start(&folder.path().join("n1"), rolling())?);

@@ -155,7 +155,7 @@ fn write_to_leader(cluster: &Cluster) -> Result<(i32, i32, i64)> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_client_is_fenced_when_another_node_leads() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = Cluster::start(folder.path(), 3, &settings())?;

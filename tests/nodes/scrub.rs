@@ -42,7 +42,7 @@ fn expect(outcome: Outcome, status: i32, parts: &[&str]) -> Result<String> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_flipped_byte_is_found_and_healed_as_soon_as_another_replica_answers() -> Result<()> {
     let folder = folder()?;
     let scrubs = format!("{SMALL_SEGMENTS}\nscrub: {{ period-ms: 1000 }}");
@@ -100,7 +100,7 @@ fn a_flipped_byte_is_found_and_healed_as_soon_as_another_replica_answers() -> Re
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_removal_heals_the_last_replica_from_the_one_that_leaves() -> Result<()> {
     let folder = folder()?;
     let no_scrubs = format!("{SMALL_SEGMENTS}\nscrub: {{ period-ms: 0 }}");
@@ -120,7 +120,7 @@ fn a_removal_heals_the_last_replica_from_the_one_that_leaves() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn batches_with_valid_checksums_are_replaced_only_by_a_copy_that_has_the_digest() -> Result<()> {
     let folder = folder()?;
     let scrubs = format!("{SMALL_SEGMENTS}\nscrub: {{ period-ms: 1000 }}");
@@ -159,7 +159,7 @@ fn batches_with_valid_checksums_are_replaced_only_by_a_copy_that_has_the_digest(
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn the_tools_show_a_killed_node_as_its_next_start_will() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 1, &NodeSettings::with(SMALL_SEGMENTS))?;
@@ -195,6 +195,7 @@ fn the_tools_show_a_killed_node_as_its_next_start_will() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_selftest_reports_each_measurement_and_leaves_no_file() -> Result<()> {
     let folder = folder()?;
     let selftest = ["selftest", "--seconds", "1", "--mib", "16", "-o", "json"];

@@ -49,7 +49,7 @@ fn current_segment(client: &mut TextClient, topic: &str) -> Result<u64> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn idempotent_producers_go_through_rolls_without_an_error_or_a_duplicate() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = NodeSettings::default()
@@ -119,7 +119,7 @@ fn kept(node: &Node) -> Vec<(u64, i64, PathBuf)> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn what_retention_deletes_can_be_read_in_pruned_until_its_grace_time_is_over() -> Result<()> {
     const GRACE_MS: u64 = 3_000;
     let folder = tempfile::tempdir()?;
@@ -200,7 +200,7 @@ fn a_full_disk_refuses_producers_and_nobody_else() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn partitions_that_a_crash_left_open_are_sealed_by_a_few_commands() -> Result<()> {
     const PARTITIONS: u16 = 400;
     let folder = tempfile::tempdir()?;
@@ -249,7 +249,7 @@ fn log_start(client: &mut RawClient, topic: &'static str) -> Result<i64> {
 /// Many programs give their client seconds where it counts milliseconds: Kafka's retention takes such
 /// records for 56 years old.
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn records_that_are_stamped_in_seconds_are_kept_for_as_long_as_others() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = NodeSettings::default().env("WALRUS_MONITOR_CHECK_MS", 20);

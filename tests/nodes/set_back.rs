@@ -130,7 +130,7 @@ impl Scene {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_restored_follower_elects_nobody_until_the_intact_leader_is_back() -> Result<()> {
     let folder = folder()?;
     let mut scene = Scene::play(folder.path(), "")?;
@@ -158,7 +158,7 @@ fn a_restored_follower_elects_nobody_until_the_intact_leader_is_back() -> Result
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_follower_with_older_records_keeps_its_raft_vote_but_decides_no_end() -> Result<()> {
     let folder = folder()?;
     let mut scene = Scene::play(folder.path(), "user_data")?;
@@ -178,7 +178,7 @@ fn a_follower_with_older_records_keeps_its_raft_vote_but_decides_no_end() -> Res
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn without_a_proven_majority_the_named_command_continues() -> Result<()> {
     let folder = folder()?;
     let mut scene = Scene::play(folder.path(), "")?;
@@ -211,7 +211,7 @@ fn without_a_proven_majority_the_named_command_continues() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_witness_that_returns_late_reports_the_set_back_and_keeps_what_the_others_lack() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -238,7 +238,7 @@ fn recover(node: &Node, flags: &[String]) -> Result<String> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_crash_makes_no_node_unproven_and_a_clone_of_a_running_node_does_not_start() -> Result<()> {
     let folder = folder()?;
     let mut scene = Scene::play(folder.path(), "")?;
@@ -265,7 +265,7 @@ fn a_crash_makes_no_node_unproven_and_a_clone_of_a_running_node_does_not_start()
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn the_directories_of_a_single_node_are_witnesses_for_each_other() -> Result<()> {
     for part in ["second", "logs", "data/node_1/user_data"] {
         let folder = folder()?;
@@ -316,7 +316,7 @@ fn damage(path: &Path, how: Damage) -> Result<()> {
 const RING: &str = "raft_meta/wal/0000.wal";
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_single_node_restores_each_small_file_by_itself() -> Result<()> {
     let folder = folder()?;
     let mut node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
@@ -342,7 +342,7 @@ fn a_single_node_restores_each_small_file_by_itself() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_node_without_its_identity_and_its_marks_takes_them_from_its_metadata() -> Result<()> {
     let folder = folder()?;
     let mut node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
@@ -367,7 +367,7 @@ fn a_node_without_its_identity_and_its_marks_takes_them_from_its_metadata() -> R
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_single_node_with_damaged_or_older_metadata_names_a_command_that_works() -> Result<()> {
     // Without damage, the older copy is put back.
     for (fault, survives) in [
@@ -409,7 +409,7 @@ fn a_single_node_with_damaged_or_older_metadata_names_a_command_that_works() -> 
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn one_node_of_three_gets_damaged_or_older_metadata_back_by_itself() -> Result<()> {
     let folder = folder()?;
     let mut scene = Scene::play(folder.path(), "raft_meta")?;

@@ -66,7 +66,7 @@ fn fault(node: &Node, name: &str) -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_failed_disk_takes_only_its_replicas_and_repair_makes_them_again() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(
@@ -118,7 +118,7 @@ fn a_failed_disk_takes_only_its_replicas_and_repair_makes_them_again() -> Result
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_replica_on_a_missing_disk_does_not_vote_that_its_segment_is_empty() -> Result<()> {
     let folder = folder()?;
 
@@ -151,7 +151,7 @@ fn a_replica_on_a_missing_disk_does_not_vote_that_its_segment_is_empty() -> Resu
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn only_replicas_wait_for_their_disk_until_an_operator_gives_them_up() -> Result<()> {
     let folder = folder()?;
     let second = folder.path().join("second");
@@ -183,7 +183,7 @@ fn only_replicas_wait_for_their_disk_until_an_operator_gives_them_up() -> Result
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn disks_are_added_drained_and_removed_and_logs_move_while_no_record_is_lost() -> Result<()> {
     let folder = folder()?;
     let [data, second, third, logs] =
@@ -238,7 +238,7 @@ fn disks_are_added_drained_and_removed_and_logs_move_while_no_record_is_lost() -
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_damaged_or_missing_file_that_names_the_disks_is_written_again() -> Result<()> {
     let folder = folder()?;
     let data = folder.path().join("data");
@@ -263,7 +263,7 @@ fn a_damaged_or_missing_file_that_names_the_disks_is_written_again() -> Result<(
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_node_that_has_lost_both_lists_of_disks_finds_its_disks_and_logs_again() -> Result<()> {
     let folder = folder()?;
     let [data, second, logs] = ["data", "second", "logs"].map(|name| folder.path().join(name));
@@ -285,7 +285,7 @@ fn a_node_that_has_lost_both_lists_of_disks_finds_its_disks_and_logs_again() -> 
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_node_whose_log_device_is_lost_names_the_way_to_continue_and_reports_a_loss() -> Result<()> {
     let folder = folder()?;
     let [data, logs] = ["data", "logs"].map(|name| folder.path().join(name));
@@ -305,7 +305,7 @@ fn a_node_whose_log_device_is_lost_names_the_way_to_continue_and_reports_a_loss(
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_disk_that_the_list_has_forgotten_is_found_in_its_copy_or_reported_as_failed() -> Result<()> {
     let folder = folder()?;
     let [data, second] = ["data", "second"].map(|name| folder.path().join(name));
@@ -336,7 +336,7 @@ fn a_disk_that_the_list_has_forgotten_is_found_in_its_copy_or_reported_as_failed
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn the_logs_stay_when_the_disk_that_they_lie_on_is_removed() -> Result<()> {
     let folder = folder()?;
     let [data, second] = ["data", "second"].map(|name| folder.path().join(name));

@@ -72,7 +72,7 @@ fn a_node_whose_terminal_is_gone_stops_cleanly() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_node_whose_metadata_log_fails_after_its_hand_over_ends_with_1() -> Result<()> {
     let folder = folder()?;
     let settings =
@@ -108,7 +108,7 @@ mod timing {
 
     /// Nobody can take over what it leads, and producers wait for acks that do not come.
     #[test]
-    #[ignore = "takes seconds: .ci/run runs it"]
+    #[ignore = "takes seconds: .ci/full runs it"]
     fn a_node_without_a_quorum_stops_before_docker_kills_it() -> Result<()> {
         let folder = folder()?;
         let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -135,7 +135,7 @@ mod timing {
 
     /// A request to a node that does not respond does not delay the stop.
     #[test]
-    #[ignore = "has faults: .ci/run runs it"]
+    #[ignore = "has faults: .ci/full runs it"]
     fn a_node_stops_cleanly_while_another_does_not_respond() -> Result<()> {
         let folder = folder()?;
         let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

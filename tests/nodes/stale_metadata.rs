@@ -55,7 +55,7 @@ fn client_with_topic(cluster: &Cluster, node: i32) -> Result<RawClient> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_node_that_lags_deletes_a_config_that_was_set_through_another_node() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -87,7 +87,7 @@ fn a_node_that_lags_deletes_a_config_that_was_set_through_another_node() -> Resu
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_node_without_a_quorum_does_not_say_that_a_change_is_unnecessary() -> Result<()> {
     const TIMEOUT_MS: i32 = 500;
     let folder = folder()?;

@@ -30,7 +30,7 @@ fn holding(cluster: &Cluster, id: usize, what: &str) -> Option<u64> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn leaders_data_and_votes_go_where_an_operator_wants_them() -> Result<()> {
     let folder = folder()?;
     let settings = NodeSettings::default().env("WALRUS_MAX_SEGMENT_ENTRIES", 100);
@@ -80,7 +80,7 @@ fn leaders_data_and_votes_go_where_an_operator_wants_them() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_node_that_stops_hands_over_partitions_that_no_client_has_used() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -93,7 +93,7 @@ fn a_node_that_stops_hands_over_partitions_that_no_client_has_used() -> Result<(
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn one_unsafe_seal_takes_all_partitions_of_a_lost_node() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -109,7 +109,7 @@ fn one_unsafe_seal_takes_all_partitions_of_a_lost_node() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_pause_within_a_longer_lease_moves_no_leader() -> Result<()> {
     let folder = folder()?;
     let settings = NodeSettings::with("failover: { lease-ms: 10s, election-timeout-ms: 3s }\n");

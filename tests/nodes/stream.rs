@@ -167,7 +167,7 @@ fn take(
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn another_node_goes_on_where_one_was_killed_and_no_event_is_missing() -> Result<()> {
     const TOPIC: &str = "orders";
     let folder = folder()?;
@@ -246,7 +246,7 @@ fn catch_up(stream: &mut Stream, node: &Node, mut known: Snapshot) -> Result<Sna
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn another_node_tells_what_changed_since_the_killed_one_told_something() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -288,7 +288,7 @@ fn silent(at: SocketAddr, query: &str) -> Result<TcpStream> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn what_is_long_of_vitals_is_told_at_once_and_not_each_time() -> Result<()> {
     let folder = folder()?;
     let node = Node::start(&folder.path().join("data"), NodeSettings::default())?;
@@ -385,7 +385,7 @@ mod timing {
     use super::*;
 
     #[test]
-    #[ignore = "takes seconds: .ci/run runs it"]
+    #[ignore = "takes seconds: .ci/full runs it"]
     fn who_does_not_read_costs_a_node_nothing() -> Result<()> {
         const WATCHERS: usize = 64;
         let folder = folder()?;

@@ -19,7 +19,7 @@ fn find<'a>(list: &'a Value, field: &str, name: &str) -> Option<&'a Value> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn groups_and_clients_are_told_by_a_stream_that_asks_for_them() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -59,7 +59,7 @@ mod timing {
     use super::*;
 
     #[test]
-    #[ignore = "takes seconds: .ci/run runs it"]
+    #[ignore = "takes seconds: .ci/full runs it"]
     fn a_node_that_does_not_tell_its_groups_puts_nothing_else_off() -> Result<()> {
         let folder = folder()?;
         let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

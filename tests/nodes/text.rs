@@ -72,7 +72,7 @@ fn an_entry_is_a_record_and_a_record_is_an_entry() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn the_cursor_is_one_for_all_connections_and_survives_a_restart() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut node = node(&folder)?;

@@ -44,6 +44,7 @@ fn leaders(client: &mut TextClient) -> Result<BTreeMap<String, u64>> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn any_node_takes_and_hands_out_and_every_entry_comes_once_and_in_order() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = three(&folder)?;
@@ -72,7 +73,7 @@ fn any_node_takes_and_hands_out_and_every_entry_comes_once_and_in_order() -> Res
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn nothing_comes_twice_while_nodes_are_restarted_one_after_the_other() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = three(&folder)?;
@@ -132,7 +133,7 @@ fn nothing_comes_twice_while_nodes_are_restarted_one_after_the_other() -> Result
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_get_is_repeated_when_the_node_that_it_was_forwarded_to_ends_without_a_response() -> Result<()>
 {
     let folder = tempfile::tempdir()?;
@@ -159,7 +160,7 @@ fn a_get_is_repeated_when_the_node_that_it_was_forwarded_to_ends_without_a_respo
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn no_entry_is_skipped_when_the_node_that_has_the_cursor_is_killed() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = three(&folder)?;

@@ -108,6 +108,7 @@ const FOLLOWED: [&str; 4] = [
 ];
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn follow_tells_two_groups_apart_that_have_the_same_client_id_and_address() -> Result<()> {
     let folder = folder()?;
     let node = Node::start(&folder.path().join("data"), without_delay())?;
@@ -186,7 +187,7 @@ fn a_batch_is_called_sent_again_only_if_it_is_equal_and_comes_on_a_new_connectio
 }
 
 #[test]
-#[ignore = "restarts nodes"]
+#[ignore = "has faults: .ci/full runs it"]
 fn the_timeline_of_a_group_survives_the_stop_and_the_crash_of_all_nodes() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &without_delay())?;
@@ -214,7 +215,7 @@ fn the_timeline_of_a_group_survives_the_stop_and_the_crash_of_all_nodes() -> Res
 }
 
 #[test]
-#[ignore = "kills a node"]
+#[ignore = "has faults: .ci/full runs it"]
 fn why_explains_a_trouble_that_has_ended_at_its_time_and_at_no_other() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

@@ -46,7 +46,7 @@ fn committed_at(node: &Node, stable: i64) -> Result<String> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn an_open_transaction_holds_back_later_ones_across_seals_and_a_kill() -> Result<()> {
     let (_folder, mut node) = start()?;
     let mut slow = producer(&node, "slow", true)?;
@@ -105,7 +105,7 @@ fn a_successor_aborts_the_open_transaction_and_fences_its_producer() -> Result<(
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_transaction_times_out_after_a_restart_without_any_request_of_its_producer() -> Result<()> {
     let (_folder, mut node) = start()?;
     let mut gone = RawProducer::init(node.client_address(), "gone", TOPIC, true, 3_000)?;
@@ -132,7 +132,7 @@ fn an_end_from_a_connection_that_was_given_up_does_not_end_the_next_transaction(
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_delayed_end_does_not_end_the_next_transaction_after_a_move_of_the_coordinator() -> Result<()> {
     let folder = folder()?;
     let settings = NodeSettings::with("transactions: { partitions: 1 }");

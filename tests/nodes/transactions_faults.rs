@@ -120,7 +120,7 @@ fn kill_each(cluster: &mut Cluster, done: &[AtomicI64]) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn records_and_offsets_of_a_transaction_appear_together_and_once() -> Result<()> {
     let folder = folder()?;
     let yaml = "transactions: { partitions: 3, spent-records-max: 50 }

@@ -126,7 +126,7 @@ impl World {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_lagging_consumer_gets_every_record_once_when_compaction_joins_two_leaders() -> Result<()> {
     let mut world = World::start()?;
     world.write()?;
@@ -146,7 +146,7 @@ fn a_lagging_consumer_gets_every_record_once_when_compaction_joins_two_leaders()
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_lagging_consumer_of_a_follower_gets_every_record_once_when_the_leader_moves() -> Result<()> {
     let mut world = World::start()?;
     let leader = world.leader()?;
@@ -171,7 +171,7 @@ fn a_lagging_consumer_of_a_follower_gets_every_record_once_when_the_leader_moves
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_consumer_that_reads_on_during_its_check_gets_every_record_once() -> Result<()> {
     const QUIET: &str = "quiet";
     let mut world = World::start()?;

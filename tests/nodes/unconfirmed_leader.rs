@@ -65,7 +65,7 @@ fn error_codes(cluster: &Cluster, leader: i32, index: i32) -> Result<[i16; 4]> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_leader_that_nobody_confirms_names_no_end_although_its_lease_lasts() -> Result<()> {
     let folder = folder()?;
     // The lease has to outlast the questions, or its end would explain their errors.

@@ -63,7 +63,7 @@ fn health_says(cluster: &Cluster, expected: &[&str]) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes a minute: .ci/run runs it"]
+#[ignore = "takes a minute: .ci/full runs it"]
 fn an_unreachable_controller_gives_up_its_roles_until_it_can_be_reached() -> Result<()> {
     let folder = folder()?;
     let places = Addresses::free(3)?;
@@ -103,7 +103,7 @@ fn an_unreachable_controller_gives_up_its_roles_until_it_can_be_reached() -> Res
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn health_fails_while_an_unreachable_node_has_to_lead() -> Result<()> {
     let folder = folder()?;
     let first = Addresses::free(1)?[0];

@@ -89,7 +89,7 @@ mod timing {
     use super::*;
 
     #[test]
-    #[ignore = "takes seconds: .ci/run runs it"]
+    #[ignore = "takes seconds: .ci/full runs it"]
     fn a_wall_clock_that_jumps_an_hour_has_no_effect() -> Result<()> {
         seeded();
         let folder = folder()?;

@@ -160,7 +160,7 @@ fn read(history: &[Entry]) -> Records {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_workload_ends_in_order_while_no_broker_answers() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut node = node(folder.path())?;
@@ -192,7 +192,7 @@ fn a_workload_ends_in_order_while_no_broker_answers() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_partition_has_one_member_at_a_time_who_goes_on_where_the_last_one_was() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let node = node(folder.path())?;
@@ -227,7 +227,7 @@ fn a_partition_has_one_member_at_a_time_who_goes_on_where_the_last_one_was() -> 
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn what_is_put_is_handed_out_and_topics_that_go_are_read_before() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let node = node(folder.path())?;
@@ -257,7 +257,7 @@ mod timing {
     use super::*;
 
     #[test]
-    #[ignore = "takes seconds: .ci/run runs it"]
+    #[ignore = "takes seconds: .ci/full runs it"]
     fn consumers_and_the_reading_back_see_every_acknowledged_record_at_its_offset() -> Result<()> {
         let folder = tempfile::tempdir()?;
         let node = node(folder.path())?;

@@ -22,7 +22,7 @@ fn segments(cluster: &Cluster) -> Vec<(bool, bool)> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_zone_that_returns_has_a_replica_of_every_segment_again() -> Result<()> {
     let folder = folder()?;
     let settings = NodeSettings::with("repair: { delay-ms: 1s }\n");

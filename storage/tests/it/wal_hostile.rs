@@ -84,6 +84,7 @@ fn recovery_returns_whatever_the_files_hold() {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_group_that_records_more_than_the_newest_one_does_no_harm() {
     // With this seed a group in the middle, with a corrected checksum, records more groups as
     // released than the newest one does.

@@ -125,7 +125,7 @@ int main(int argc, char **argv) {
 "#;
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_node_whose_container_refuses_io_uring_says_so_and_writes_without_it() -> Result<()> {
     let folder = folder()?;
     let source = folder.path().join("refuses.c");

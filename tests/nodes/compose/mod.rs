@@ -197,7 +197,7 @@ impl Drop for Container<'_> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn every_service_of_the_compose_file_becomes_healthy_and_the_fourth_joins() -> Result<()> {
     lab::inside(&["walrusd", "walrusctl", "walrus-tui"], || {
         let services = Service::all()?;

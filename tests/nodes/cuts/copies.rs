@@ -10,7 +10,7 @@ use super::{
 };
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_transaction_that_is_open_at_a_fork_does_not_join_the_next_one() -> Result<()> {
     let folder = folder()?;
     let cluster = start(folder.path(), 1, 1, "")?;
@@ -28,7 +28,7 @@ fn a_transaction_that_is_open_at_a_fork_does_not_join_the_next_one() -> Result<(
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_topic_that_is_brought_back_has_the_positions_of_its_readers() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "")?;
@@ -58,7 +58,7 @@ fn a_topic_that_is_brought_back_has_the_positions_of_its_readers() -> Result<()>
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_plan_of_a_restore_names_open_transactions_and_the_groups_that_go_back() -> Result<()> {
     let folder = folder()?;
     let cluster = start(folder.path(), 1, 1, "")?;

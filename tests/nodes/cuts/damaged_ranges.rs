@@ -42,7 +42,7 @@ fn give_up(cluster: &Cluster) -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn only_the_damaged_ranges_are_unreadable_and_only_they_are_given_up() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "")?;
@@ -73,7 +73,7 @@ fn only_the_damaged_ranges_are_unreadable_and_only_they_are_given_up() -> Result
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn intact_records_that_are_given_up_with_too_many_damaged_places_can_be_recovered() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "")?;
@@ -94,7 +94,7 @@ fn intact_records_that_are_given_up_with_too_many_damaged_places_can_be_recovere
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_damaged_abort_marker_publishes_nothing_and_a_damaged_record_aborts_nothing() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "")?;
@@ -121,7 +121,7 @@ fn a_damaged_abort_marker_publishes_nothing_and_a_damaged_record_aborts_nothing(
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_sealed_segment_knows_the_outcomes_that_the_coordinator_has_forgotten() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "")?;
@@ -143,7 +143,7 @@ fn a_sealed_segment_knows_the_outcomes_that_the_coordinator_has_forgotten() -> R
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn one_damaged_commit_closes_no_group() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "")?;
@@ -163,7 +163,7 @@ fn one_damaged_commit_closes_no_group() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn one_damaged_record_of_a_coordinator_stops_no_transactions() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "")?;
@@ -179,7 +179,7 @@ fn one_damaged_record_of_a_coordinator_stops_no_transactions() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn the_tails_in_the_bucket_heal_a_segment_that_was_open() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "")?;
@@ -192,7 +192,7 @@ fn the_tails_in_the_bucket_heal_a_segment_that_was_open() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn replicas_give_up_only_what_is_damaged_on_all_of_them() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 2, 2, "")?;
@@ -216,7 +216,7 @@ fn replicas_give_up_only_what_is_damaged_on_all_of_them() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn compaction_continues_after_a_range_is_given_up_and_its_result_can_lose_one_too() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "segments: { check-ms: 200 }")?;

@@ -52,7 +52,7 @@ fn flip_second_key(path: &Path) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn damage_in_an_open_segment_starts_a_roll_and_is_healed_although_nobody_reads_it() -> Result<()> {
     let folder = folder()?;
     let cluster = start(folder.path(), 2, 2, "scrub: { period-ms: 1000 }")?;
@@ -69,7 +69,7 @@ fn damage_in_an_open_segment_starts_a_roll_and_is_healed_although_nobody_reads_i
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_follower_without_its_open_segment_gets_it_again_and_says_so() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 3, 3, "")?;
@@ -86,7 +86,7 @@ fn a_follower_without_its_open_segment_gets_it_again_and_says_so() -> Result<()>
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_finding_about_damage_outlasts_a_restart_and_ends_with_the_damage() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "scrub: { period-ms: 1000 }")?;

@@ -29,7 +29,7 @@ fn lose_segment(cluster: &mut Cluster) -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn aborted_records_stay_aborted_when_a_gap_has_no_room_for_their_markers() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "")?;
@@ -54,7 +54,7 @@ fn aborted_records_stay_aborted_when_a_gap_has_no_room_for_their_markers() -> Re
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn consumers_pass_a_segment_that_is_given_up_and_no_outcome_changes() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "")?;
@@ -90,7 +90,7 @@ fn consumers_pass_a_segment_that_is_given_up_and_no_outcome_changes() -> Result<
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_partition_whose_only_node_is_lost_takes_writes_again_and_that_node_serves_nothing_old()
 -> Result<()> {
     let folder = folder()?;

@@ -28,7 +28,7 @@ fn has_text(dir: &Path, text: &str) -> bool {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_file_that_is_deleted_under_a_running_node_is_written_again() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "")?;
@@ -45,7 +45,7 @@ fn a_file_that_is_deleted_under_a_running_node_is_written_again() -> Result<()> 
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_damaged_batch_is_healed_from_the_memory_of_its_only_replica() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "scrub: { period-ms: 1000 }")?;
@@ -63,7 +63,7 @@ fn a_damaged_batch_is_healed_from_the_memory_of_its_only_replica() -> Result<()>
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_node_that_is_older_than_its_bucket_leaves_it_alone_until_it_gets_another() -> Result<()> {
     let folder = folder()?;
     let bucket = folder.path().join("bucket");

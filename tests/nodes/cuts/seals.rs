@@ -11,7 +11,7 @@ use super::{
 };
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_replica_that_was_absent_at_a_seal_serves_its_records_and_counts_again() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 3, 2, "repair: { mib-per-second: 1 }")?;
@@ -38,7 +38,7 @@ fn a_replica_that_was_absent_at_a_seal_serves_its_records_and_counts_again() -> 
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn an_unsafe_seal_changes_no_outcome_and_leaves_no_position_beyond_it() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 3, 1, "")?;

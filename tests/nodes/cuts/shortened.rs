@@ -31,7 +31,7 @@ fn shorten(file: &Path, lost_bytes: u64) -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn the_offsets_of_a_missing_file_are_not_used_again_and_its_loss_outlasts_a_restart() -> Result<()>
 {
     let folder = folder()?;
@@ -63,7 +63,7 @@ fn the_offsets_of_a_missing_file_are_not_used_again_and_its_loss_outlasts_a_rest
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_damaged_last_marker_changes_no_outcome_and_its_producer_continues() -> Result<()> {
     for (is_committed, expected) in [(false, &["next"][..]), (true, &["first", "next"])] {
         let folder = folder()?;
@@ -88,7 +88,7 @@ fn a_damaged_last_marker_changes_no_outcome_and_its_producer_continues() -> Resu
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_torn_last_batch_is_given_up_alone_and_its_bytes_stay_in_the_quarantine() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "")?;
@@ -103,7 +103,7 @@ fn a_torn_last_batch_is_given_up_alone_and_its_bytes_stay_in_the_quarantine() ->
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_file_that_is_lost_in_a_crash_keeps_the_batches_of_the_write_ahead_log() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "")?;
@@ -132,7 +132,7 @@ fn a_file_that_is_lost_in_a_crash_keeps_the_batches_of_the_write_ahead_log() -> 
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn records_that_the_bucket_has_are_not_lost() -> Result<()> {
     for lost_bytes in [u64::MAX, 1] {
         let folder = folder()?;
@@ -155,7 +155,7 @@ fn records_that_the_bucket_has_are_not_lost() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn groups_and_transactions_continue_when_their_own_logs_have_lost_records_too() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "")?;
@@ -179,7 +179,7 @@ fn groups_and_transactions_continue_when_their_own_logs_have_lost_records_too() 
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn an_end_that_nothing_records_is_a_cut_at_which_groups_go_back() -> Result<()> {
     let folder = folder()?;
     let mut cluster = start(folder.path(), 1, 1, "")?;

@@ -38,7 +38,7 @@ fn change_everything(world: &mut World) -> Result<Vec<String>> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn an_incident_is_seen_after_a_restart_and_without_a_cluster_and_shows_no_secret() -> Result<()> {
     lab::inside(&PROGRAMS, || {
         let mut world = World::start(NodeSettings::default())?;

@@ -218,19 +218,19 @@ fn run(incidents: &[Incident], settings: NodeSettings) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes minutes: .ci/run runs it"]
+#[ignore = "takes minutes: .ci/full runs it"]
 fn all_outlets_name_the_same_cause_for_disks() -> Result<()> {
     run(DISKS, NodeSettings::default())
 }
 
 #[test]
-#[ignore = "takes minutes: .ci/run runs it"]
+#[ignore = "takes minutes: .ci/full runs it"]
 fn all_outlets_name_the_same_cause_for_clients() -> Result<()> {
     run(CLIENTS, NodeSettings::default())
 }
 
 #[test]
-#[ignore = "takes minutes: .ci/run runs it"]
+#[ignore = "takes minutes: .ci/full runs it"]
 fn all_outlets_name_the_same_cause_for_a_change_and_a_clock() -> Result<()> {
     run(CHANGES, NodeSettings::default())
 }
@@ -239,7 +239,7 @@ mod timing {
     use super::*;
 
     #[test]
-    #[ignore = "takes minutes: .ci/run runs it"]
+    #[ignore = "takes minutes: .ci/full runs it"]
     fn all_outlets_name_the_same_cause_for_nodes() -> Result<()> {
         run(NODES, NodeSettings::default())
     }

@@ -123,7 +123,7 @@ fn advertised(world: &World) -> Result<Vec<(i16, i16, i16)>> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn every_advertised_key_and_version_takes_sound_empty_and_hostile_requests() -> Result<()> {
     let (_folder, world) = start()?;
     let table: Vec<(Api, Ask)> = [

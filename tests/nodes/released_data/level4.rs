@@ -41,7 +41,7 @@ fn show_in_tmp(directory: &Path, path: &str) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn kept_files_pins_and_reasons_of_version_0_4_open_whole() -> Result<()> {
     in_own_network(|| {
         let data = unpack("kept", 3)?;
@@ -60,7 +60,7 @@ fn kept_files_pins_and_reasons_of_version_0_4_open_whole() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_fork_and_an_undeleted_topic_of_version_0_4_keep_their_transactions_aborted() -> Result<()> {
     in_own_network(|| {
         let data = unpack("cuts", 1)?;

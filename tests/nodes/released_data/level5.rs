@@ -8,7 +8,7 @@ use walrus_tests::{NodeSettings, released::V0_5};
 use super::{Data, in_own_network, prints};
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn batches_that_only_the_log_of_version_0_5_has_open_whole() -> Result<()> {
     in_own_network(|| {
         let data = Data::unpack(V0_5, "late")?;
@@ -26,7 +26,7 @@ fn batches_that_only_the_log_of_version_0_5_has_open_whole() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_quarantine_of_version_0_5_gives_its_records_back() -> Result<()> {
     let data = Data::unpack(V0_5, "quarantine")?;
     let cluster = data.open(NodeSettings::default())?;

@@ -116,31 +116,31 @@ fn check_directories(release: Release) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn directories_of_version_0_1_open_whole_and_can_be_written_to() -> Result<()> {
     in_own_network(|| check_directories(V0_1))
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn directories_of_version_0_2_open_whole_and_can_be_written_to() -> Result<()> {
     in_own_network(|| check_directories(V0_2))
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn directories_of_version_0_3_open_whole_and_can_be_written_to() -> Result<()> {
     in_own_network(|| check_directories(V0_3))
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn directories_of_version_0_4_open_whole_and_can_be_written_to() -> Result<()> {
     in_own_network(|| check_directories(V0_4))
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn directories_of_version_0_5_open_whole_and_can_be_written_to() -> Result<()> {
     in_own_network(|| check_directories(V0_5))
 }
@@ -165,31 +165,31 @@ fn check_user(cluster: &Cluster) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn transactions_compacted_topics_and_users_of_version_0_2_open_whole() -> Result<()> {
     in_own_network(|| check_features(V0_2))
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn transactions_compacted_topics_and_users_of_version_0_3_open_whole() -> Result<()> {
     in_own_network(|| check_features(V0_3))
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn transactions_compacted_topics_and_users_of_version_0_4_open_whole() -> Result<()> {
     in_own_network(|| check_features(V0_4))
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn transactions_compacted_topics_and_users_of_version_0_5_open_whole() -> Result<()> {
     in_own_network(|| check_features(V0_5))
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_bucket_of_each_version_is_restored_whole() -> Result<()> {
     for release in [V0_2, V0_3, V0_4, V0_5] {
         let data = Data::unpack(release, "bucket")?;
@@ -202,7 +202,7 @@ fn the_bucket_of_each_version_is_restored_whole() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn two_disks_of_each_version_open_whole() -> Result<()> {
     for release in [V0_3, V0_4, V0_5] {
         let data = Data::unpack(release, "disks")?;
@@ -214,7 +214,7 @@ fn two_disks_of_each_version_open_whole() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn before_the_upgrade_is_finished_a_disk_is_drained_without_an_operation() -> Result<()> {
     let data = Data::unpack(V0_3, "disks")?;
     let second = data.path().join("disk2");
@@ -231,19 +231,19 @@ fn before_the_upgrade_is_finished_a_disk_is_drained_without_an_operation() -> Re
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn schemas_queues_settings_and_mirrors_of_version_0_3_open_whole() -> Result<()> {
     in_own_network(|| check_level_3(V0_3))
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn schemas_queues_settings_and_mirrors_of_version_0_4_open_whole() -> Result<()> {
     in_own_network(|| check_level_3(V0_4))
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn schemas_queues_settings_and_mirrors_of_version_0_5_open_whole() -> Result<()> {
     in_own_network(|| check_level_3(V0_5))
 }

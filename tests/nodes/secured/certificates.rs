@@ -42,7 +42,7 @@ fn renew(node: &Node, certs: &Path, script: &str) -> Result<String> {
 }
 
 #[test]
-#[ignore = "needs openssl: .ci/run runs it"]
+#[ignore = "needs openssl: .ci/full runs it"]
 fn a_renewal_is_used_in_any_form_unless_clients_would_refuse_it() -> Result<()> {
     const USED: &str = "are in use";
     let Secured { node, admin, certs, .. } = &Secured::start("")?;
@@ -84,7 +84,7 @@ fn a_renewal_is_used_in_any_form_unless_clients_would_refuse_it() -> Result<()> 
 }
 
 #[test]
-#[ignore = "needs openssl: .ci/run runs it"]
+#[ignore = "needs openssl: .ci/full runs it"]
 fn a_revocation_list_and_a_removed_ca_end_open_connections() -> Result<()> {
     let secured = Secured::start("login: scram")?;
     let renew = |script| renew(&secured.node, &secured.certs, script);
@@ -104,7 +104,7 @@ fn a_revocation_list_and_a_removed_ca_end_open_connections() -> Result<()> {
 }
 
 #[test]
-#[ignore = "needs openssl: .ci/run runs it"]
+#[ignore = "needs openssl: .ci/full runs it"]
 fn a_foreign_certificate_is_no_login_and_spoils_none() -> Result<()> {
     for (asked, expected) in [
         ("none", [false, false, true]),
@@ -125,7 +125,7 @@ fn a_foreign_certificate_is_no_login_and_spoils_none() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_node_keeps_the_certificate_that_the_others_trust_and_reports_those_that_it_cannot_reach()
 -> Result<()> {
     let dir = folder()?;

@@ -31,7 +31,7 @@ fn stalled_handshakes_do_not_hold_up_another_client() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_session_ends_with_its_token_and_each_login_has_its_own_time_limit() -> Result<()> {
     let secured = Secured::start("login: oauthbearer")?;
     let mut clients = [secured.client(None)?, secured.client(None)?, secured.client(None)?];
@@ -58,7 +58,7 @@ fn a_session_ends_with_its_token_and_each_login_has_its_own_time_limit() -> Resu
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_new_key_is_read_without_a_restart_and_a_broken_key_set_changes_nothing() -> Result<()> {
     let secured = Secured::start("login: oauthbearer")?;
     let accepts = |key| {

@@ -208,7 +208,7 @@ fn health_reports_the_end_of_the_certificate_between_nodes_too() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_running_cluster_is_secured_node_by_node() -> Result<()> {
     let dir = folder()?;
     let dir = dir.path();

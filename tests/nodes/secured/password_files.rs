@@ -3,6 +3,7 @@
 use super::*;
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn apply_sets_a_password_only_when_it_differs_and_never_shows_it() -> Result<()> {
     let dir = folder()?;
     let dir = dir.path();

@@ -61,6 +61,7 @@ fn routes() -> Result<Vec<String>> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn every_route_gives_the_member_of_a_user_group_what_its_role_gives_and_others_nothing()
 -> Result<()> {
     let secured = Secured::start(LOGINS)?;
@@ -97,6 +98,7 @@ fn every_route_gives_the_member_of_a_user_group_what_its_role_gives_and_others_n
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_token_that_is_wrong_gets_its_cause_and_appears_in_no_log() -> Result<()> {
     let secured = Secured::start(LOGINS)?;
     secured.admin.ok("user role ann admin", "")?;
@@ -209,6 +211,7 @@ fn the_plan_for_an_acl_of_a_user_group_names_the_connected_member() -> Result<()
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn user_groups_survive_export_and_apply_and_the_journal_names_the_person() -> Result<()> {
     let exported = with_team()?.admin.ok("export", "")?;
     let secured = Secured::start(LOGINS)?;

@@ -81,7 +81,7 @@ fn values(client: &mut RawClient, index: i32) -> Result<Vec<String>> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_batch_that_is_stored_on_too_few_copies_is_told_apart_from_one_that_is_not_stored() -> Result<()>
 {
     let folder = tempfile::tempdir()?;

@@ -40,7 +40,7 @@ fn leaders(client: &mut RawClient) -> Result<BTreeMap<String, i32>> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn nobody_is_sent_back_to_a_leader_that_was_killed() -> Result<()> {
     for _ in 0..CLUSTERS {
         let folder = folder()?;

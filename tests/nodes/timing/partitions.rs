@@ -88,7 +88,7 @@ fn inside(body: impl FnOnce() -> Result<()>) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_majority_goes_on_without_a_node_that_is_cut_off() -> Result<()> {
     inside(|| {
         let mut world = World::new()?;
@@ -114,7 +114,7 @@ fn the_majority_goes_on_without_a_node_that_is_cut_off() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_majority_goes_on_without_a_node_that_is_cut_off_in_one_direction() -> Result<()> {
     inside(|| {
         let mut world = World::new()?;
@@ -130,7 +130,7 @@ fn the_majority_goes_on_without_a_node_that_is_cut_off_in_one_direction() -> Res
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn two_that_see_only_the_third_stop_nobody() -> Result<()> {
     inside(|| {
         let mut world = World::new()?;

@@ -33,7 +33,7 @@ fn latest(partitions: &[i32]) -> ListOffsetsRequest {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_restarted_leader_answers_its_first_request() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

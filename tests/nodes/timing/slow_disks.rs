@@ -97,7 +97,7 @@ fn fences(cluster: &Cluster) -> usize {
 }
 
 #[test]
-#[ignore = "needs further programs: .ci/run runs it"]
+#[ignore = "needs further programs: .ci/full runs it"]
 fn a_disk_is_held_against_the_others_before_its_node_is_fenced() -> Result<()> {
     if process::run(Command::new("strace").arg("-V")).is_err() {
         return left_out::cannot_run("strace is not on this machine");

@@ -63,7 +63,7 @@ impl World {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_cluster_is_upgraded_node_by_node_goes_back_and_is_finished_without_a_lost_record() -> Result<()>
 {
     let folder = folder()?;

@@ -379,6 +379,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "takes seconds: .ci/full runs it"]
     fn no_key_alone_agrees_to_a_plan() {
         let others = [KeyCode::Enter, KeyCode::Tab, KeyCode::Right, KeyCode::Delete, KeyCode::F(1)];
         for code in (0..=127_u8).map(|c| KeyCode::Char(char::from(c))).chain(others) {

@@ -98,7 +98,7 @@ const PLACES: [&str; 9] = ["1", "2j", "4/ord\nsj", "4", "5", "6", "7", "8", "4/o
 
 #[test]
 fn a_recording_shows_cell_for_cell_what_was_shown_at_that_moment() {
-    for keys in PLACES {
+    for keys in walrus_testing::seeds::some_of(PLACES.into_iter()) {
         let mut live = Live::new(7);
         live.second();
         live.press(keys);
@@ -114,7 +114,7 @@ fn a_recording_shows_cell_for_cell_what_was_shown_at_that_moment() {
         // One by one to the end, back again, and here and there.
         let last = shown.len() - 1;
         let jumps = [3, last, 0, last / 2, last / 2 + 1, 60, 59];
-        let path = (0..=last).chain((0..last).rev()).chain(jumps);
+        let path = walrus_testing::seeds::some_of((0..=last).chain((0..last).rev())).chain(jumps);
         for at in path {
             clock += 7;
             let (when, expected) = &shown[at];
@@ -230,6 +230,7 @@ fn what_comes_while_the_picture_is_held_is_kept_and_counted() {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_ring_keeps_half_an_hour_and_no_more_than_its_bytes_and_begins_with_what_is_whole() {
     // A text that no compression makes shorter, told each second: none, or a quarter of a MiB.
     for (noise, seconds) in [(0, 2_400), (256 << 10, 300)] {
@@ -389,7 +390,7 @@ proptest! {
     #![proptest_config(ProptestConfig {
         rng_seed: proptest::test_runner::RngSeed::Fixed(walrus_testing::seeds::one()),
         failure_persistence: None,
-        ..ProptestConfig::with_cases(200)
+        ..ProptestConfig::with_cases(walrus_testing::seeds::sample(200))
     })]
 
     #[test]

@@ -98,7 +98,7 @@ proptest! {
     #![proptest_config(ProptestConfig {
         rng_seed: proptest::test_runner::RngSeed::Fixed(walrus_testing::seeds::one()),
         failure_persistence: None,
-        ..ProptestConfig::with_cases(200)
+        ..ProptestConfig::with_cases(walrus_testing::seeds::sample(200))
     })]
 
     #[test]
@@ -195,6 +195,7 @@ fn sums(figures: &Figures, snapshot: &Snapshot) -> (u64, u64, u64, Vec<(NodeId, 
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn what_is_large_beside_its_changes_is_kept_whole_more_seldom() {
     // Whole snapshots of a quarter of an hour in which nothing but vitals is another.
     let whole_of = |partitions: usize| {

@@ -202,7 +202,7 @@ proptest! {
     #![proptest_config(ProptestConfig {
         rng_seed: proptest::test_runner::RngSeed::Fixed(walrus_testing::seeds::one()),
         failure_persistence: None,
-        ..ProptestConfig::with_cases(60)
+        ..ProptestConfig::with_cases(walrus_testing::seeds::sample(60))
     })]
 
     #[test]

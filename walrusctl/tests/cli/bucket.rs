@@ -170,7 +170,7 @@ fn fails(ran: &Outcome, text: &str) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_lost_cluster_comes_back_as_its_plan_says_and_its_clients_go_on() -> Result<()> {
     let mut world = World::new(3, "tail-ms: 200")?;
     let password = world.folder.path().join("password");
@@ -214,7 +214,7 @@ fn a_lost_cluster_comes_back_as_its_plan_says_and_its_clients_go_on() -> Result<
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_tiered_topic_is_read_from_the_bucket_and_written_while_that_is_away() -> Result<()> {
     let world = World::new(1, NO_TAILS)?;
     let compacted = "topic create c --set remote.storage.enable=true --set cleanup.policy=compact";
@@ -264,7 +264,7 @@ fn time(ms: i64) -> String {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn at_a_cut_groups_skip_nothing_and_open_transactions_are_aborted() -> Result<()> {
     let mut world = World::new(1, NO_TAILS)?;
     world.ctl("topic create t --partitions 1")?.text()?;
@@ -302,7 +302,7 @@ fn at_a_cut_groups_skip_nothing_and_open_transactions_are_aborted() -> Result<()
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_restore_ends_at_its_time_or_before_damage_and_the_old_cluster_harms_nothing() -> Result<()> {
     let settings = "tail-ms: 0, window-ms: 2000";
     let mut world = World::new(1, NO_TAILS)?;
@@ -344,7 +344,7 @@ fn a_restore_ends_at_its_time_or_before_damage_and_the_old_cluster_harms_nothing
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_fork_outlives_its_source_and_deleted_records_go_after_the_window_or_a_purge() -> Result<()> {
     let mut world = World::new(1, "tail-ms: 100")?;
     for topic in ["t", "secret"] {
@@ -426,7 +426,7 @@ fn a_compacted_topic_comes_back_and_is_compacted_again() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_read_only_cluster_follows_its_source_refuses_writes_and_leaves_the_bucket_alone() -> Result<()>
 {
     let source = World::new(1, NO_TAILS)?;
@@ -494,7 +494,7 @@ fn a_read_only_cluster_follows_its_source_refuses_writes_and_leaves_the_bucket_a
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_drill_reads_from_a_node_of_its_own_and_fails_on_damage() -> Result<()> {
     let world = World::new(1, NO_TAILS)?;
     let temporary = world.folder.path().join("temporary");
@@ -519,7 +519,7 @@ fn a_drill_reads_from_a_node_of_its_own_and_fails_on_damage() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn members_from_before_a_restore_cannot_commit_what_they_read_beyond_its_cut() -> Result<()> {
     let mut world = World::new(1, NO_TAILS)?;
     world.ctl("topic create t --partitions 1")?.text()?;
@@ -559,6 +559,7 @@ fn members_from_before_a_restore_cannot_commit_what_they_read_beyond_its_cut() -
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_read_only_cluster_follows_compaction_and_retention() -> Result<()> {
     let source = World::new(1, NO_TAILS)?;
     source.ctl("topic create t --partitions 1 --set min.cleanable.dirty.ratio=0")?.text()?;

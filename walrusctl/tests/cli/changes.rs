@@ -62,7 +62,7 @@ fn a_command_has_the_three_flags_unless_it_is_listed_as_changing_nothing() {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_dry_run_changes_nothing_and_a_change_leaves_its_reason_in_the_journal() -> Result<()> {
     let world = World::with("groups: {offsets-partitions: 1}")?;
     let node = &world.node;

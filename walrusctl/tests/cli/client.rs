@@ -33,7 +33,7 @@ fn hello(client_id: &str, software: &str, version: &str) -> Vec<u8> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn who_is_connected_is_listed_by_any_node_and_gone_when_it_went() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

@@ -20,7 +20,7 @@ fn node(cluster: &Cluster, through: i32, id: i32) -> Result<Value> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_node_is_emptied_brought_back_and_taken_out() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -77,7 +77,7 @@ fn a_node_is_emptied_brought_back_and_taken_out() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_cursor_goes_where_its_coordinator_goes_and_comes_back_as_it_was_left() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

@@ -100,14 +100,14 @@ mod timing {
     }
 
     #[test]
-    #[ignore = "needs further programs: .ci/run runs it"]
+    #[ignore = "needs further programs: .ci/full runs it"]
     fn zsh_completes_commands_and_live_names() -> Result<()> {
         let load = "autoload -U compinit; compinit -u -D; source <(walrusctl completions zsh)";
         check("zsh", &["-f"], load)
     }
 
     #[test]
-    #[ignore = "needs further programs: .ci/run runs it"]
+    #[ignore = "needs further programs: .ci/full runs it"]
     fn fish_completes_commands_and_live_names() -> Result<()> {
         check("fish", &["--no-config"], "walrusctl completions fish | source")
     }

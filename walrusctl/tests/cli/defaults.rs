@@ -76,6 +76,7 @@ fn has_records(node: &Node, topic: &str, count: usize) -> bool {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_default_policy_is_planned_and_applies_to_the_topics_of_users_that_set_none() -> Result<()> {
     let world = World::with(QUICK)?;
     let node = &world.node;
@@ -101,6 +102,7 @@ fn a_default_policy_is_planned_and_applies_to_the_topics_of_users_that_set_none(
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_policy_for_one_broker_deletes_nothing_until_all_brokers_have_it() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start_each(folder.path(), 3, |_| NodeSettings::with(QUICK))?;
@@ -160,6 +162,7 @@ fn a_limit_for_one_broker_applies_to_the_partitions_that_it_has_loaded() -> Resu
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn connections_wait_for_the_rate_and_are_closed_over_the_limit_of_their_address() -> Result<()> {
     let world = World::new()?;
     let node = &world.node;

@@ -67,7 +67,7 @@ fn an_open_transaction_is_listed_measured_and_aborted() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_hanging_transaction_is_a_finding_until_an_operator_aborts_it() -> Result<()> {
     let world = World::new()?;
     let mut producer = producer(&world, false)?;

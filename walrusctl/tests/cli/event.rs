@@ -144,7 +144,7 @@ fn closed() -> Result<ChildStdout> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_watch_goes_on_at_another_node_and_tells_each_thing_once() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

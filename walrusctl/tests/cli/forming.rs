@@ -152,7 +152,7 @@ fn health_with_wait_waits_for_a_node_that_awaits_bootstrap() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_bootstrap_with_wait_succeeds_if_its_node_starts_a_moment_later() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let late = ["sh", "-c", "sleep 1; exec \"$@\"", "sh"];
@@ -165,7 +165,7 @@ fn a_bootstrap_with_wait_succeeds_if_its_node_starts_a_moment_later() -> Result<
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_node_that_waits_founds_or_joins_as_it_is_told() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = NodeSettings::default().switch("--await-bootstrap");

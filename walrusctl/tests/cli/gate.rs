@@ -38,7 +38,7 @@ fn next_yes(hooks: &mut Vec<(i32, Child)>) -> Result<i32> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn of_three_nodes_that_ask_at_once_one_stops_at_a_time() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -66,7 +66,7 @@ fn of_three_nodes_that_ask_at_once_one_stops_at_a_time() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_rolling_restart_and_a_hook_share_the_lock_and_commands_override_it() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -97,7 +97,7 @@ fn a_rolling_restart_and_a_hook_share_the_lock_and_commands_override_it() -> Res
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_removal_of_a_lost_node_does_not_let_the_two_others_stop() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;
@@ -111,7 +111,7 @@ fn the_removal_of_a_lost_node_does_not_let_the_two_others_stop() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_nodes_of_a_cluster_of_two_take_turns() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start(folder.path(), 2, &NodeSettings::default())?;
@@ -139,7 +139,7 @@ fn serve(service: TcpListener, to: SocketAddr, is_deleted: &AtomicBool) -> io::R
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_needed_node_stops_only_when_an_address_that_has_led_to_it_is_gone() -> Result<()> {
     let folder = folder()?;
     let service = TcpListener::bind("127.0.0.1:0")?;
@@ -168,7 +168,7 @@ fn a_needed_node_stops_only_when_an_address_that_has_led_to_it_is_gone() -> Resu
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn only_a_node_without_the_gate_is_called_too_old() -> Result<()> {
     let new = World::new()?;
     let unknown = run(new.node.admin_address(), &["node", "unlock", "9", "--yes"], b"")?;

@@ -88,7 +88,7 @@ mod timing {
     use super::*;
 
     #[test]
-    #[ignore = "takes seconds: .ci/run runs it"]
+    #[ignore = "takes seconds: .ci/full runs it"]
     fn a_reader_that_holds_a_pruned_segment_is_named_until_it_lets_go() -> Result<()> {
         let (node, _folder) = node()?;
         let mut client = TextClient::connect(node.client_address())?;

@@ -49,6 +49,7 @@ impl World {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_reset_commits_what_its_plan_shows() -> Result<()> {
     let world = World::new()?;
     let Outcome { status, err, .. } = world.group("reset readers --to earliest --yes")?;
@@ -92,7 +93,7 @@ fn a_reset_commits_what_its_plan_shows() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_group_in_use_is_left_alone_and_a_deleted_one_is_gone() -> Result<()> {
     let world = World::new()?;
     let consumer: BaseConsumer = ClientConfig::new()

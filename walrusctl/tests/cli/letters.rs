@@ -105,6 +105,7 @@ fn resend_leaves_out_records_that_are_gone_or_replaced() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn resend_leaves_out_a_record_that_compaction_has_removed() -> Result<()> {
     let world = World::new()?;
     let node = &world.node;
@@ -159,7 +160,7 @@ fn records_that_are_given_up_without_a_letter_are_shown() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_second_site_resends_mirrored_letters_and_says_what_it_cannot_know() -> Result<()> {
     let first = World::new()?;
     let second = World::new()?;
@@ -179,7 +180,7 @@ fn a_second_site_resends_mirrored_letters_and_says_what_it_cannot_know() -> Resu
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn letters_go_to_another_partition_while_theirs_is_unavailable() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

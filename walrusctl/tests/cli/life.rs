@@ -299,7 +299,7 @@ impl Life {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_cluster_grows_rolls_drains_shrinks_and_loses_a_disk_and_clients_see_nothing() -> Result<()> {
     let mut life = Life::bootstrap()?;
     life.tell("one node founded a cluster");
@@ -325,7 +325,7 @@ fn a_cluster_grows_rolls_drains_shrinks_and_loses_a_disk_and_clients_see_nothing
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_lost_disk_is_refused_and_replaced_and_its_copies_are_made_again() -> Result<()> {
     let mut life = Life::bootstrap()?;
     life.join(2, 1)?;
@@ -339,7 +339,7 @@ fn a_lost_disk_is_refused_and_replaced_and_its_copies_are_made_again() -> Result
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_node_that_drains_gives_up_what_others_have_and_so_does_one_that_is_stopped() -> Result<()> {
     let mut life = Life::bootstrap()?;
     for id in 2..=4 {
@@ -363,7 +363,7 @@ fn a_node_that_drains_gives_up_what_others_have_and_so_does_one_that_is_stopped(
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_last_copy_is_neither_removed_nor_lost() -> Result<()> {
     let mut life = Life::bootstrap()?;
     life.join(2, 1)?;

@@ -52,6 +52,7 @@ fn linked(flags: &str) -> Result<(World, World)> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_topic_moves_with_its_offsets_configs_and_groups_and_a_late_write_is_found() -> Result<()> {
     let (source, mut site) = linked("")?;
     expect(&site.node, &format!("link assess {}", source.node.bootstrap()), 0, "1 topic")?;
@@ -96,6 +97,7 @@ fn a_topic_moves_with_its_offsets_configs_and_groups_and_a_late_write_is_found()
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_failover_aborts_open_transactions_and_a_failback_keeps_what_has_diverged() -> Result<()> {
     let (mut source, site) = linked("")?;
     let b = &site.node;
@@ -150,6 +152,7 @@ fn forwarded_records_are_in_both_clusters_when_they_are_acknowledged() -> Result
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_forwarded_batch_that_is_sent_again_after_compaction_is_acknowledged() -> Result<()> {
     let (source, site) = linked(" --forward")?;
     let b = &site.node;
@@ -192,6 +195,7 @@ fn a_mirror_of_a_mirror_follows_its_promotion() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn records_that_the_source_deletes_too_early_are_reported() -> Result<()> {
     for (flags, line, left) in [("", "event list", "3d"), (" --keep", "link status", "0a 1b")] {
         let (source, mut site) = linked(flags)?;
@@ -206,6 +210,7 @@ fn records_that_the_source_deletes_too_early_are_reported() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_mirror_outlives_its_source_topic_and_is_copied_again_only_on_request() -> Result<()> {
     let (source, site) = linked("")?;
     let a = &source.node;
@@ -259,6 +264,7 @@ fn a_link_stays_behind_at_a_low_rate_and_belongs_to_one_cluster() -> Result<()> 
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_restore_takes_nothing_of_an_earlier_mirror_with_the_same_id() -> Result<()> {
     let (_source, mut site) = linked("")?;
     let folder = tempfile::tempdir()?;

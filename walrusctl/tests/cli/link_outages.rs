@@ -50,7 +50,7 @@ fn until_values(node: &Node, expected: &[&str]) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn transactions_that_are_compacted_during_an_outage_end_in_the_mirror_as_at_the_source()
 -> Result<()> {
     let source = World::with(SETTINGS)?;
@@ -78,7 +78,7 @@ fn transactions_that_are_compacted_during_an_outage_end_in_the_mirror_as_at_the_
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_mirror_continues_if_its_source_begins_to_compact_during_an_outage() -> Result<()> {
     let source = World::with(SETTINGS)?;
     done(&source.node, "topic create t --partitions 1")?;
@@ -96,7 +96,7 @@ fn a_mirror_continues_if_its_source_begins_to_compact_during_an_outage() -> Resu
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_batch_that_the_mirror_cannot_store_is_reported_with_the_setting() -> Result<()> {
     let source = World::with(&format!("{SETTINGS}storage: {{wal-ring-bytes: 192MiB}}\n"))?;
     done(&source.node, "topic create t --partitions 1 --set max.message.bytes=10000000")?;

@@ -63,6 +63,7 @@ fn a_list_hides_what_kafka_cannot_report_and_says_whose_view_it_is() -> Result<(
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn each_command_has_its_exit_status_and_a_next_step_for_the_same_cluster() -> Result<()> {
     let world = world()?;
     let node = &world.node;

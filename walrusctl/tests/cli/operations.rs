@@ -37,7 +37,7 @@ fn id_of(operation: &Value) -> Result<String> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn an_operation_goes_on_when_its_controller_is_killed() -> Result<()> {
     let (_folder, mut cluster) = started(10)?;
     let leader = controller(&cluster, 1)?;
@@ -79,7 +79,7 @@ fn ends_as_removed(node: &mut Node) -> Result<()> {
 
 /// The node that is asked ends itself when it is removed; another node reports how that ended.
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_removal_is_followed_to_its_end_through_the_node_that_goes() -> Result<()> {
     let (_folder, mut cluster) = started(4)?;
     let gone = done(&cluster, 1, &["node", "remove", "1", "--confirm=1", "--wait"])?;
@@ -91,7 +91,7 @@ fn a_removal_is_followed_to_its_end_through_the_node_that_goes() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_node_that_has_missed_its_removal_ends_like_one_that_has_seen_it() -> Result<()> {
     let (_folder, mut cluster) = started(0)?;
     let leader = controller(&cluster, 1)?;
@@ -109,7 +109,7 @@ fn a_node_that_has_missed_its_removal_ends_like_one_that_has_seen_it() -> Result
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_plan_that_was_looked_at_is_carried_out_once_and_only_as_it_was() -> Result<()> {
     let (_folder, cluster) = started(3)?;
     let plan = done(&cluster, 1, &["node", "drain", "2", "--dry-run"])?;

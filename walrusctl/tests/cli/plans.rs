@@ -32,6 +32,7 @@ fn filled(node: &Node, topic: &str) -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn what_is_deleted_is_what_the_plan_has_counted() -> Result<()> {
     let folder = folder()?;
     let cluster = Cluster::start(folder.path(), 3, &NodeSettings::with(QUICK))?;
@@ -115,6 +116,7 @@ fn a_group_reads_what_the_plan_of_a_reset_or_a_copy_says() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn replicas_are_copied_as_planned_and_a_drain_names_the_only_copy() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::with(QUICK))?;

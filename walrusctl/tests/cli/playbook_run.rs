@@ -104,7 +104,7 @@ fn step(at: u64, fault: &Value, on: &Value, lasts: u64) -> Value {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_run_that_acknowledges_nothing_stops_and_says_why() -> Result<()> {
     let place = RunDirectory::new()?;
     let mut book = playbook(&local(1), 120_000, &json!([]));
@@ -142,7 +142,7 @@ fn what_a_cluster_cannot_do_is_refused_by_name_before_anything_begins() -> Resul
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_run_that_is_interrupted_at_any_moment_leaves_nothing() -> Result<()> {
     let place = RunDirectory::new()?;
     let seed = std::process::id().into();
@@ -172,7 +172,7 @@ fn a_run_that_is_interrupted_at_any_moment_leaves_nothing() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_node_that_a_killed_runner_has_paused_goes_on() -> Result<()> {
     let place = RunDirectory::new()?;
     let node = Node::start(&place.0.path().join("apart"), NodeSettings::default())?;
@@ -252,7 +252,7 @@ mod timing {
     use super::*;
 
     #[test]
-    #[ignore = "takes seconds: .ci/run runs it"]
+    #[ignore = "takes seconds: .ci/full runs it"]
     fn a_run_with_a_fault_ends_in_a_verdict_and_leaves_its_report() -> Result<()> {
         let place = RunDirectory::new()?;
         let steps = json!([step(1_000, &json!({ "kind": "kill" }), &json!({ "nodes": [1] }), 500)]);
@@ -268,7 +268,7 @@ mod timing {
     }
 
     #[test]
-    #[ignore = "takes seconds: .ci/run runs it"]
+    #[ignore = "takes seconds: .ci/full runs it"]
     fn a_round_with_transactions_compaction_and_logins_passes_and_reaches_its_pair() -> Result<()> {
         let (run, result) = run_rounds(&RunDirectory::new()?, "acknowledgements of dying", "")?;
         assert_eq!(run.status, 0, "{result:#}");
@@ -279,7 +279,7 @@ mod timing {
     }
 
     #[test]
-    #[ignore = "takes seconds: .ci/run runs it"]
+    #[ignore = "takes seconds: .ci/full runs it"]
     fn a_streams_group_reads_records_with_schema_ids_across_a_fault() -> Result<()> {
         let place = RunDirectory::new()?;
         fs::write(place.0.path().join("p.yaml"), SCHEMAS_AND_STREAMS)?;
@@ -294,7 +294,7 @@ mod timing {
     }
 
     #[test]
-    #[ignore = "takes seconds: .ci/run runs it"]
+    #[ignore = "takes seconds: .ci/full runs it"]
     fn a_failing_round_prints_its_playbook_and_a_pair_without_evidence_is_not_proven() -> Result<()>
     {
         let place = RunDirectory::new()?;
@@ -310,4 +310,32 @@ mod timing {
         assert!(playbook.lines().all(|line| report.contains(line)), "{report}");
         Ok(())
     }
+}
+
+#[test]
+fn a_playbook_is_simulated_by_walrus_load_or_rejected_with_its_step() -> Result<()> {
+    let runs = RunDirectory::new()?;
+    let simulate = |step: Value| {
+        let playbook = json!({
+            "playbook": 1,
+            "about": "One fault",
+            "cluster": { "nodes": 3 },
+            "topics": { "orders": { "partitions": 1, "replication-factor": 3 } },
+            "workloads": { "orders": { "produce": "orders" } },
+            "phases": { "faults": { "lasts": "5s", "steps": [step] } },
+        });
+        let file = runs.0.path().join("simulated.yaml");
+        fs::write(&file, playbook.to_string())?;
+        let mut command = walrusctl();
+        command.env("WALRUS_LOAD", program("walrus-load")?).args(["playbook", "run"]).arg(file);
+        process::run(command.args(["--against", "sim", "--seeds", "2", "--yes", "-o", "json"]))
+    };
+    let result = simulate(json!({ "at": "1s", "kill": "random", "for": "2s" }))?.json()?;
+    ensure!(result["seeds"] == 2 && result["faults"] == 2, "{result}");
+    ensure!(result["records"].as_u64() > Some(0) && result["failure"].is_null(), "{result}");
+
+    let rejected = simulate(json!({ "at": "1s", "clock": "random", "by": "1h", "for": "2s" }))?;
+    let said = rejected.printed();
+    ensure!(rejected.status != 0 && said.contains("wall clocks are not simulated"), "{said}");
+    Ok(())
 }

@@ -103,6 +103,7 @@ fn a_group_can_start_at_a_time_and_its_records_count_against_the_fetch_quota() -
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_record_waits_for_its_dead_letter_even_over_a_restart_and_can_be_sent_again() -> Result<()> {
     let mut world = World::new()?;
     prepare(
@@ -164,7 +165,7 @@ fn an_operator_sees_who_holds_a_record_and_can_release_it() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_restored_queue_delivers_the_records_that_get_the_offsets_of_lost_ones() -> Result<()> {
     let bucket = folder()?;
     let mut old = World::with("bucket: {tail-ms: 0}")?;
@@ -231,7 +232,7 @@ mod timing {
     use super::*;
 
     #[test]
-    #[ignore = "takes seconds: .ci/run runs it"]
+    #[ignore = "takes seconds: .ci/full runs it"]
     fn a_roll_keeps_the_locks_a_move_waits_for_them_and_a_kill_uses_up_no_attempt() -> Result<()> {
         let folder = folder()?;
         let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

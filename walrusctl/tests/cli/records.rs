@@ -213,7 +213,7 @@ fn records_over_the_topics_limit_are_refused_and_smaller_ones_fit_their_batches(
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn every_record_is_written_once_and_in_order_while_the_leader_changes() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

@@ -11,7 +11,7 @@ fn operations(node: &Node) -> Result<usize> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_resize_that_is_not_named_or_not_safe_as_a_whole_changes_nothing() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 5, &NodeSettings::default())?;
@@ -40,7 +40,7 @@ fn a_resize_that_is_not_named_or_not_safe_as_a_whole_changes_nothing() -> Result
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_resize_outlives_its_endpoint_and_the_controller_and_can_be_repeated() -> Result<()> {
     let folder = folder()?;
     let settings = NodeSettings::default().env("WALRUS_MAX_SEGMENT_ENTRIES", 200);
@@ -59,7 +59,7 @@ fn a_resize_outlives_its_endpoint_and_the_controller_and_can_be_repeated() -> Re
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_resize_takes_nodes_that_are_down_first_and_follows_a_removal_that_runs() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

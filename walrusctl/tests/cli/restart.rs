@@ -9,7 +9,7 @@ use walrus_tests::{Addresses, Cluster, Node, NodeSettings, folder, load::Load};
 use crate::tool::{World, begin, done, expect, run, until_said};
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn nodes_restart_one_by_one_and_none_while_another_is_down() -> Result<()> {
     let folder = folder()?;
     let usual = NodeSettings::default();

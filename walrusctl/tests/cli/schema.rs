@@ -46,6 +46,7 @@ fn source() -> Result<(World, String)> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn records_of_each_format_are_written_read_searched_and_copied_as_json() -> Result<()> {
     let world = World::new()?;
     let node = &world.node;
@@ -92,6 +93,7 @@ fn a_deletion_does_not_preview_the_version_of_another_context() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn validation_counts_then_refuses_by_id_then_by_payload() -> Result<()> {
     let world = World::new()?;
     let node = &world.node;
@@ -149,6 +151,7 @@ fn validation_counts_then_refuses_by_id_then_by_payload() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn an_import_and_an_applied_export_keep_ids_and_never_replace_one() -> Result<()> {
     let (source, url) = source()?;
     let imported = World::new()?;
@@ -230,7 +233,7 @@ fn a_binary_key_that_only_looks_like_a_record_of_another_subject_gets_a_doubt() 
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_restore_has_the_schemas_and_gives_no_later_id_again() -> Result<()> {
     let bucket = folder()?;
     let mut old = World::new()?;
@@ -251,7 +254,7 @@ fn a_restore_has_the_schemas_and_gives_no_later_id_again() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_node_denies_no_id_that_it_may_only_have_missed() -> Result<()> {
     let folder = folder()?;
     let mut cluster = Cluster::start(folder.path(), 3, &NodeSettings::default())?;

@@ -109,6 +109,7 @@ fn a_saved_response_is_not_taken_for_a_json_schema() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn produce_writes_back_the_bytes_that_consume_has_shown() -> Result<()> {
     let avro = r#"{"type":"record","name":"All","fields":[
         {"name":"sum","type":{"type":"bytes","logicalType":"decimal","precision":38,"scale":2}},

@@ -14,6 +14,7 @@ use walrus_wire::kafka_protocol::{
 use crate::tool::{World, done, expect, say, until_said, walrusctl};
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_shorter_retention_of_one_node_deletes_nothing_until_the_cluster_has_it() -> Result<()> {
     let folder = folder()?;
     let usual = NodeSettings::with("segments: {check-ms: 100}");
@@ -54,6 +55,7 @@ fn a_cluster_has_the_name_of_its_metadata_or_else_that_of_its_nodes() -> Result<
 }
 
 #[test]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_setting_applies_at_once_or_says_what_it_needs() -> Result<()> {
     let folder = folder()?;
     let node = &mut Node::start(

@@ -295,7 +295,7 @@ fn a_node_that_is_gone_is_named_and_another_is_asked() -> Result<()> {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn a_cluster_that_is_not_well_is_an_exit_status_of_its_own() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let settings = NodeSettings::default().switch("--enable-test-hooks");

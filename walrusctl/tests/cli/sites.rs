@@ -67,7 +67,7 @@ fn until_alarms(node: &Node, expected: &[&str]) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn health_says_when_a_topic_has_no_writer_or_two() -> Result<()> {
     let sites = pair()?;
     let [a, b] = sites.each_ref().map(|site| &site.node);
@@ -84,7 +84,7 @@ fn health_says_when_a_topic_has_no_writer_or_two() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn each_failback_saves_its_records_whichever_site_writes_the_topic_for_them() -> Result<()> {
     let sites = pair()?;
     let [a, b] = sites.each_ref().map(|site| &site.node);
@@ -108,7 +108,7 @@ fn each_failback_saves_its_records_whichever_site_writes_the_topic_for_them() ->
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_topic_that_the_link_leaves_out_is_named_by_health_verify_and_promote() -> Result<()> {
     let sites = [World::with(SMALL)?, World::with(SMALL)?];
     let [old, new] = sites.each_ref().map(|site| &site.node);
@@ -125,7 +125,7 @@ fn a_topic_that_the_link_leaves_out_is_named_by_health_verify_and_promote() -> R
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn records_in_a_partition_or_topic_that_the_source_gets_after_the_cut_are_found() -> Result<()> {
     let sites = [World::with(SMALL)?, World::with(SMALL)?];
     let [old, new] = sites.each_ref().map(|site| &site.node);
@@ -148,7 +148,7 @@ fn records_in_a_partition_or_topic_that_the_source_gets_after_the_cut_are_found(
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_promotion_copies_the_last_offsets_so_that_the_source_may_stop_at_once() -> Result<()> {
     let [mut old, new] = pair()?;
     let b = &new.node;
@@ -167,7 +167,7 @@ fn a_promotion_copies_the_last_offsets_so_that_the_source_may_stop_at_once() -> 
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_source_that_is_catching_up_is_no_fault_and_no_reason_for_a_rewind() -> Result<()> {
     let sites = pair()?;
     let [a, b] = sites.each_ref().map(|site| &site.node);
@@ -185,7 +185,7 @@ fn a_source_that_is_catching_up_is_no_fault_and_no_reason_for_a_rewind() -> Resu
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_advice_after_a_new_topic_or_a_failover_names_the_site_that_has_to_follow() -> Result<()> {
     let sites = pair()?;
     let [a, b] = sites.each_ref().map(|site| &site.node);

@@ -32,7 +32,7 @@ fn newest(cluster: &Cluster, through: i32) -> Result<Value> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_partition_whose_quorum_is_gone_is_sealed_when_an_operator_gives_up_what_is_missing()
 -> Result<()> {
     let folder = tempfile::tempdir()?;

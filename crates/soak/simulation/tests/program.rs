@@ -1,4 +1,5 @@
-//! The program as its users run it. A run of a debug build is slow, so there are few.
+//! The program as its users run it. A run of a debug build is slow, so there are few, and they have
+//! the short scenarios of `--damage`. `.ci/full` repeats ordinary seeds.
 
 use std::{
     fs,
@@ -13,8 +14,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_yaml::Value;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_walrus-simulation");
-const SEED: &str = "1";
-const OTHER_SEED: &str = "2";
+const SEED: &str = "6";
+const OTHER_SEED: &str = "7";
 
 /// The standard output of a command that succeeds.
 fn passes(arguments: &[&str]) -> Result<String> {
@@ -33,7 +34,7 @@ fn hash(output: &str) -> Result<&str> {
 /// The output of [`SEED`], with which several tests compare theirs.
 fn first_run() -> Result<&'static str> {
     static OUTPUT: OnceLock<Result<String>> = OnceLock::new();
-    match OUTPUT.get_or_init(|| passes(&["run", "--no-shrink", "--seed", SEED])) {
+    match OUTPUT.get_or_init(|| passes(&["run", "--no-shrink", "--damage", "--seed", SEED])) {
         Ok(output) => Ok(output.as_str()),
         Err(error) => bail!("{error:#}"),
     }
@@ -41,7 +42,7 @@ fn first_run() -> Result<&'static str> {
 
 #[test]
 fn a_seed_gives_one_hash_in_two_processes_with_and_without_logs() -> Result<()> {
-    let with_logs = passes(&["run", "--no-shrink", "--seed", SEED, "--logs"])?;
+    let with_logs = passes(&["run", "--no-shrink", "--damage", "--seed", SEED, "--logs"])?;
     assert!(with_logs.contains(" INFO ") && !first_run()?.contains(" INFO "));
     assert_eq!(hash(&with_logs)?, hash(first_run()?)?);
     Ok(())
@@ -49,7 +50,7 @@ fn a_seed_gives_one_hash_in_two_processes_with_and_without_logs() -> Result<()> 
 
 #[test]
 fn another_seed_gives_another_hash() -> Result<()> {
-    let other = passes(&["run", "--no-shrink", "--seed", OTHER_SEED])?;
+    let other = passes(&["run", "--no-shrink", "--damage", "--seed", OTHER_SEED])?;
     assert_ne!(hash(&other)?, hash(first_run()?)?);
     Ok(())
 }
@@ -57,7 +58,7 @@ fn another_seed_gives_another_hash() -> Result<()> {
 #[test]
 fn the_scenario_file_of_a_seed_gives_the_same_run() -> Result<()> {
     let file = tempfile::NamedTempFile::new()?;
-    fs::write(file.path(), passes(&["show", "--seed", SEED])?)?;
+    fs::write(file.path(), passes(&["show", "--damage", "--seed", SEED])?)?;
     let from_file = passes(&["run", "--no-shrink", &file.path().to_string_lossy()])?;
     assert_eq!(from_file, first_run()?);
     Ok(())

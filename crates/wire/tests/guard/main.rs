@@ -230,7 +230,7 @@ fn the_densest_requests_stay_below_the_documented_memory_factor() {
     let mut rng = StdRng::seed_from_u64(seed);
     let mut worst = (0, "", 0);
     for (shape, key, version) in all() {
-        for _ in 0..12 {
+        for _ in 0..seeds::sample(12) {
             let style = Style::Dense { elements: 3000 };
             let body = sample::body(shape, version, style, &mut rng);
             assert_eq!(guard::check(shape.key, version, &body).unwrap(), Ok(body.len()));

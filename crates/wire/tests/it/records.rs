@@ -273,7 +273,7 @@ fn damaged_batches_never_panic_or_exceed_the_limit() {
     let mut rng = StdRng::seed_from_u64(seed);
     let mut whole = 0_u32;
     let mut damaged = 0_u32;
-    for _ in 0..10_000 {
+    for _ in 0..seeds::sample(10_000) {
         let codec = rng.random_range(0..=4);
         let mut batch = compressed(&ours(&samples(&mut rng)), codec);
         for _ in 0..rng.random_range(0..4) {

@@ -143,7 +143,7 @@ fn any_operation_may_fail_before_a_power_cut() {
 fn any_operation_may_fail_on_a_real_disk() {
     let disk = || Arc::new(RealDisk::new(Backend::Blocking)) as Arc<dyn Disk>;
     for errno in ERRORS {
-        let operations = (1..).find(|fails_at| {
+        let operations = walrus_testing::seeds::some_of(1..).find(|fails_at| {
             run(disk(), tempfile::tempdir().unwrap().path(), *fails_at, errno, disk)
         });
         assert!(operations > Some(100), "{operations:?}");

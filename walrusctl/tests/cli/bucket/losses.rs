@@ -36,7 +36,7 @@ fn take_bucket_away(world: &World) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_missing_segment_is_a_finding_from_the_first_read_until_it_is_back_or_skipped() -> Result<()> {
     let world = tiered("sample-ms: 0")?;
     fails(&world.ctl("bucket skip t/0 --yes")?, "can be read")?;
@@ -64,7 +64,7 @@ fn a_missing_segment_is_a_finding_from_the_first_read_until_it_is_back_or_skippe
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_truncated_segment_is_a_finding_and_can_be_skipped() -> Result<()> {
     let world = tiered("sample-ms: 20")?;
     fs::write(&world.objects("seg")[1], "")?;
@@ -75,7 +75,7 @@ fn a_truncated_segment_is_a_finding_and_can_be_skipped() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn samples_find_what_nobody_reads_and_a_replica_is_uploaded_again() -> Result<()> {
     let world = tiered("sample-ms: 20")?;
     let objects = world.objects("seg");
@@ -86,7 +86,7 @@ fn samples_find_what_nobody_reads_and_a_replica_is_uploaded_again() -> Result<()
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_lost_claim_is_taken_again_but_not_from_a_restored_cluster() -> Result<()> {
     let mut world = tiered("")?;
     world.objects("claims").iter().try_for_each(fs::remove_file)?;
@@ -104,7 +104,7 @@ fn a_lost_claim_is_taken_again_but_not_from_a_restored_cluster() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn verify_has_every_leader_upload_again_what_lost_tails_had() -> Result<()> {
     let world = World::new(3, "tail-ms: 100")?;
     world.ctl("topic create t --partitions 3")?.text()?;
@@ -153,7 +153,7 @@ fn is_complete_again(world: &World) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn an_emptied_bucket_is_filled_again_after_a_check() -> Result<()> {
     let world = sealed_and_open()?;
     fs::rename(world.bucket(), world.folder.path().join("away"))?;
@@ -163,7 +163,7 @@ fn an_emptied_bucket_is_filled_again_after_a_check() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_node_that_takes_a_lost_claim_again_also_uploads_what_was_lost_with_it() -> Result<()> {
     let world = sealed_and_open()?;
     for area in ["seg", "tails", "meta", "claims"] {
@@ -174,7 +174,7 @@ fn a_node_that_takes_a_lost_claim_again_also_uploads_what_was_lost_with_it() -> 
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn segments_that_only_an_emptied_bucket_had_are_a_finding_after_a_check() -> Result<()> {
     let world = tiered("sample-ms: 0")?;
     fs::rename(world.bucket(), world.folder.path().join("away"))?;
@@ -184,7 +184,7 @@ fn segments_that_only_an_emptied_bucket_had_are_a_finding_after_a_check() -> Res
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_bucket_is_replaced_under_load_and_the_old_one_is_not_needed_again() -> Result<()> {
     let world = World::new(3, "tail-ms: 200")?;
     let writing = Load::start(&world.cluster, "orders", 1)?;
@@ -201,7 +201,7 @@ fn a_bucket_is_replaced_under_load_and_the_old_one_is_not_needed_again() -> Resu
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_lost_bucket_is_removed_only_by_giving_up_its_records() -> Result<()> {
     let world = tiered("")?;
     take_bucket_away(&world)?;
@@ -220,7 +220,7 @@ fn a_lost_bucket_is_removed_only_by_giving_up_its_records() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn restored_and_forked_partitions_take_writes_while_the_store_is_down() -> Result<()> {
     let mut world = tiered("")?;
     world.lose_all("")?;
@@ -237,7 +237,7 @@ fn restored_and_forked_partitions_take_writes_while_the_store_is_down() -> Resul
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn an_only_replica_that_is_missing_or_short_is_completed_from_the_bucket() -> Result<()> {
     let mut world = World::new(1, NO_TAILS)?;
     world.ctl("topic create t --partitions 1")?.text()?;
@@ -269,7 +269,7 @@ fn an_only_replica_that_is_missing_or_short_is_completed_from_the_bucket() -> Re
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn an_object_that_is_put_back_is_not_given_up_and_is_used_again() -> Result<()> {
     let mut world = World::new(1, NO_TAILS)?;
     world.ctl("topic create t --partitions 1")?.text()?;

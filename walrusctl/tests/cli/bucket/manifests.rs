@@ -36,7 +36,7 @@ fn folded() -> Result<(World, Vec<String>)> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_new_bucket_gets_the_manifests_and_their_segments() -> Result<()> {
     let (world, committed) = folded()?;
     world.ctl(&format!("bucket replace {}-new --yes", world.url()))?.text()?;
@@ -46,7 +46,7 @@ fn a_new_bucket_gets_the_manifests_and_their_segments() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn reads_lookups_forks_restores_and_retention_find_the_segments() -> Result<()> {
     let (mut world, committed) = folded()?;
     let address = world.cluster.node(1).client_address();
@@ -77,7 +77,7 @@ fn reads_lookups_forks_restores_and_retention_find_the_segments() -> Result<()> 
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_damaged_manifest_is_an_error_and_a_fork_gets_its_records_back() -> Result<()> {
     let (world, committed) = folded()?;
     flip(&manifests(&world)[0])?;

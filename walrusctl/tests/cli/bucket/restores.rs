@@ -53,7 +53,7 @@ fn flip_end(path: &Path) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_damaged_footer_ends_its_partition_and_the_plan_names_the_offsets() -> Result<()> {
     let mut world = World::new(1, NO_TAILS)?;
     world.ctl("topic create t -p 1")?.text()?;
@@ -69,7 +69,7 @@ fn a_damaged_footer_ends_its_partition_and_the_plan_names_the_offsets() -> Resul
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_damaged_tail_ends_its_partition_and_the_plan_names_the_offsets() -> Result<()> {
     let mut world = World::new(1, "tail-ms: 100")?;
     world.ctl("topic create t -p 1")?.text()?;
@@ -86,7 +86,7 @@ fn a_damaged_tail_ends_its_partition_and_the_plan_names_the_offsets() -> Result<
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_damaged_claim_and_an_empty_snapshot_fail_no_restore() -> Result<()> {
     let mut world = World::new(1, NO_TAILS)?;
     world.ctl("topic create t -p 1")?.text()?;
@@ -102,7 +102,7 @@ fn a_damaged_claim_and_an_empty_snapshot_fail_no_restore() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_original_replaces_a_compacted_segment_that_the_bucket_has_lost() -> Result<()> {
     let world = compacted()?;
     fs::remove_file(&revisions(&world)[0])?;
@@ -112,7 +112,7 @@ fn the_original_replaces_a_compacted_segment_that_the_bucket_has_lost() -> Resul
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_only_state_file_of_a_compacted_segment_is_healed_from_the_bucket() -> Result<()> {
     let mut world = compacted()?;
     world.cluster.node_mut(1).terminate()?;
@@ -125,7 +125,7 @@ fn the_only_state_file_of_a_compacted_segment_is_healed_from_the_bucket() -> Res
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_partition_goes_on_without_any_copy_of_a_state_and_health_says_so() -> Result<()> {
     let mut world = compacted()?;
     world.ctl("bucket remove --yes")?.text()?;

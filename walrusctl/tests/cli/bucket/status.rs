@@ -9,7 +9,7 @@ use crate::tool;
 const ALL_UPLOADED: &str = "All records of the bucket's topics were uploaded";
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_record_that_was_just_acknowledged_is_not_reported_as_uploaded() -> Result<()> {
     let directory = folder()?;
     // Without tails, the records of an open segment are never uploaded.
@@ -27,7 +27,7 @@ fn a_record_that_was_just_acknowledged_is_not_reported_as_uploaded() -> Result<(
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_json_form_has_the_verdict_and_knows_a_record_that_was_just_acknowledged() -> Result<()> {
     let world = World::new(1, NO_TAILS)?;
     world.ctl("topic create orders")?.text()?;
@@ -49,7 +49,7 @@ fn adding_the_same_bucket_again_has_nothing_to_do() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_backlog_that_fills_several_tails_reaches_the_bucket_without_a_seal() -> Result<()> {
     let directory = folder()?;
     // Only the first tail is due within the test, so the others must follow it early.

@@ -49,7 +49,7 @@ fn until_committed(node: &Node, offset: i64) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_group_that_moves_last_in_a_planned_switch_continues_where_it_has_stopped() -> Result<()> {
     let (source, site) = linked("")?;
     let a = &source.node;
@@ -66,7 +66,7 @@ fn a_group_that_moves_last_in_a_planned_switch_continues_where_it_has_stopped() 
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn work_at_the_source_replaces_a_trial_and_a_reset_takes_the_way_back() -> Result<()> {
     let (source, site) = linked("")?;
     let a = &source.node;
@@ -87,7 +87,7 @@ fn work_at_the_source_replaces_a_trial_and_a_reset_takes_the_way_back() -> Resul
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_group_whose_offsets_are_in_doubt_waits_with_a_reason_until_it_is_released() -> Result<()> {
     let (mut source, site) = linked("")?;
     let b = &site.node;
@@ -108,7 +108,7 @@ fn a_group_whose_offsets_are_in_doubt_waits_with_a_reason_until_it_is_released()
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_queue_keeps_its_configs_and_a_failover_names_its_missing_dead_letter_topic() -> Result<()> {
     let (mut source, site) = linked("")?;
     let b = &site.node;

@@ -41,7 +41,7 @@ fn check_retention(node: &Node, ms: &str) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_demoted_site_keeps_its_older_records_and_follows_only_later_deletions() -> Result<()> {
     let sites = pair_with("--from 1d")?;
     let [a, b] = sites.each_ref().map(|site| &site.node);
@@ -58,7 +58,7 @@ fn a_demoted_site_keeps_its_older_records_and_follows_only_later_deletions() -> 
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_demoted_site_deletes_its_older_records_if_it_is_told_to() -> Result<()> {
     let sites = pair_with("--from 1d")?;
     let [a, b] = sites.each_ref().map(|site| &site.node);
@@ -69,7 +69,7 @@ fn a_demoted_site_deletes_its_older_records_if_it_is_told_to() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_short_retention_of_a_standby_never_reaches_the_other_site() -> Result<()> {
     let sites = pair_with("--keep")?;
     let [a, b] = sites.each_ref().map(|site| &site.node);
@@ -87,7 +87,7 @@ fn the_short_retention_of_a_standby_never_reaches_the_other_site() -> Result<()>
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_config_that_is_set_just_before_a_switch_reaches_the_other_site() -> Result<()> {
     let sites = pair()?;
     let [a, b] = sites.each_ref().map(|site| &site.node);
@@ -102,7 +102,7 @@ fn a_config_that_is_set_just_before_a_switch_reaches_the_other_site() -> Result<
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_comparison_shows_the_records_of_one_site_whatever_state_the_link_is_in() -> Result<()> {
     let sites = pair()?;
     let [a, b] = sites.each_ref().map(|site| &site.node);
@@ -118,7 +118,7 @@ fn a_comparison_shows_the_records_of_one_site_whatever_state_the_link_is_in() ->
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_rewind_saves_a_record_with_any_timestamp_that_its_topic_allowed() -> Result<()> {
     let sites = pair()?;
     let [a, b] = sites.each_ref().map(|site| &site.node);

@@ -55,7 +55,7 @@ struct Drill {
 }
 
 #[test]
-#[ignore = "has faults: .ci/run runs it"]
+#[ignore = "has faults: .ci/full runs it"]
 fn two_sites_survive_any_sequence_of_the_documented_commands() {
     seeds::each(2, |seed| play(seed).unwrap());
 }

@@ -51,7 +51,7 @@ fn check_read_only(node: &Node) -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn schemas_are_registered_only_at_the_site_that_writes_the_topics() -> Result<()> {
     let sites = pair()?;
     let [a, b] = sites.each_ref().map(|site| &site.node);
@@ -72,7 +72,7 @@ fn schemas_are_registered_only_at_the_site_that_writes_the_topics() -> Result<()
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn after_a_failback_the_records_of_both_sites_decode_at_both() -> Result<()> {
     let sites = pair()?;
     let [a, b] = sites.each_ref().map(|site| &site.node);
@@ -94,7 +94,7 @@ fn after_a_failback_the_records_of_both_sites_decode_at_both() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn an_id_that_collides_blocks_only_its_topic_and_misleads_no_reader() -> Result<()> {
     let (old, url) = with_registry(SMALL)?;
     let new = World::with(SMALL)?;
@@ -125,7 +125,7 @@ fn an_id_that_collides_blocks_only_its_topic_and_misleads_no_reader() -> Result<
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn access_follows_the_active_site_with_its_denials_and_revocations() -> Result<()> {
     let sites = pair()?;
     let [a, b] = sites.each_ref().map(|site| &site.node);
@@ -154,7 +154,7 @@ fn access_follows_the_active_site_with_its_denials_and_revocations() -> Result<(
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_new_link_removes_no_access_until_its_site_is_demoted() -> Result<()> {
     let sites = [World::with(SMALL)?, World::with(SMALL)?];
     let [a, b] = sites.each_ref().map(|site| &site.node);
@@ -172,7 +172,7 @@ fn a_new_link_removes_no_access_until_its_site_is_demoted() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn the_mirror_of_a_deleted_topic_holds_up_no_switch() -> Result<()> {
     let sites = pair()?;
     let [a, b] = sites.each_ref().map(|site| &site.node);
@@ -187,7 +187,7 @@ fn the_mirror_of_a_deleted_topic_holds_up_no_switch() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn a_demotion_stops_no_writer_while_the_other_link_fails() -> Result<()> {
     let sites = pair()?;
     let [a, b] = sites.each_ref().map(|site| &site.node);
@@ -210,7 +210,7 @@ fn a_demotion_stops_no_writer_while_the_other_link_fails() -> Result<()> {
 }
 
 #[test]
-#[ignore = "takes seconds: .ci/run runs it"]
+#[ignore = "takes seconds: .ci/full runs it"]
 fn an_alias_and_the_validation_of_a_topic_are_copied_as_they_are() -> Result<()> {
     let sites = pair()?;
     let [a, b] = sites.each_ref().map(|site| &site.node);

@@ -187,7 +187,7 @@ fn no_order_of_folds_retention_and_sweeps_loses_a_segment() {
 
 #[test]
 fn a_long_chain_has_few_entries_also_after_a_restore() {
-    for (segments, entries) in [(17, 17), (18, 3), (1_000, 25), (10_000, 25)] {
+    for (segments, entries) in [(17, 17), (18, 3), (1_000, 25), (seeds::sample(10_000), 25)] {
         let world = World::new(segments);
         assert_eq!([world.chain().sealed().len(), world.plan().sealed.len()], [entries; 2]);
     }

@@ -40,7 +40,7 @@ fn acknowledged_batches_are_in_the_log_once_whatever_happens() {
     println!("{acked} batches acknowledged, {seals} seals");
     // A test that does nothing finds nothing.
     assert!(
-        seeds::given().is_some() || (acked > 20_000 && seals > 2_000),
+        seeds::given().is_some() || (acked > seeds::sample(20_000) && seals > seeds::sample(2_000)),
         "{acked} acked, {seals} seals"
     );
 }

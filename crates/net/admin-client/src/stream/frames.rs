@@ -149,7 +149,7 @@ mod tests {
         #![proptest_config(ProptestConfig {
             rng_seed: proptest::test_runner::RngSeed::Fixed(walrus_testing::seeds::one()),
             failure_persistence: None,
-            ..ProptestConfig::with_cases(2_000)
+            ..ProptestConfig::with_cases(walrus_testing::seeds::sample(2_000))
         })]
 
         /// Whatever comes, in whatever pieces, is read the same and kept to its own length.

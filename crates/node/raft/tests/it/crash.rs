@@ -51,7 +51,7 @@ fn life_and_cut(disk: &SimDisk, seed: u64, broker_epoch: u64) -> (SimDisk, i64) 
 
 #[test]
 fn what_was_answered_survives_a_power_cut() {
-    for seed in 0..24 {
+    for seed in walrus_testing::seeds::some_of(0..24) {
         let mut disk = SimDisk::new(seed);
         if seed % 2 == 1 {
             let life = start(Arc::new(disk.clone()), &sim_dir(), IDENTITY, small()).unwrap();

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use walrus_playbook::{parse, spec::Playbook};
 use walrus_replication_sim::playbook::{Parameters, SimulationPlan, SimulationResult, play};
-use walrus_testing::planted_bugs;
+use walrus_testing::{planted_bugs, seeds};
 
 /// Faults of most kinds, in three minutes.
 const MIXED: &str = "
@@ -62,6 +62,7 @@ fn held(result: &SimulationResult, parameters: &Parameters) {
 }
 
 #[test]
+#[ignore = "takes minutes: .ci/full runs it"]
 fn every_invariant_holds_under_every_playbook() {
     let plan = mixed();
     let mut kinds = BTreeSet::new();
@@ -101,7 +102,7 @@ const FAILOVER_MS_MAX: u64 = 4_000;
 
 #[test]
 fn the_loss_of_a_zone_stops_no_partition_for_longer_than_a_failover() {
-    walrus_testing::seeds::each(9, |number| {
+    seeds::each(9, |number| {
         let pick = |of: [&'static str; 3], by: u64| of[usize::try_from(by % 3).unwrap()];
         let how = pick(["kill", "isolate", "pause"], number / 3);
         let zone = pick(["a", "b", "c"], number);
@@ -119,9 +120,10 @@ fn the_loss_of_a_zone_stops_no_partition_for_longer_than_a_failover() {
 #[test]
 fn a_recorded_run_replays_identically() {
     let plan = mixed();
-    let parameters = seed(7);
+    let parameters = Parameters { until: Some(Duration::from_secs(seeds::sample(180))), ..seed(7) };
     let once = || {
         let result = play(&plan, &parameters, false);
+        held(&result, &parameters);
         (result.happened, result.counts, result.seen)
     };
     assert_eq!(once(), once());
@@ -130,7 +132,8 @@ fn a_recorded_run_replays_identically() {
 #[test]
 fn only_the_requested_faults_happen() {
     let only = Some(BTreeSet::from([2, 5]));
-    let parameters = Parameters { only, from: Duration::from_secs(5), ..seed(3) };
+    let until = Some(Duration::from_secs(60));
+    let parameters = Parameters { only, from: Duration::from_secs(5), until, ..seed(3) };
     let result = play(&mixed(), &parameters, false);
     held(&result, &parameters);
     let numbers: Vec<usize> = result.happened.iter().map(|event| event.number).collect();

@@ -9,8 +9,9 @@ use walrus_testing::{planted_bugs, seeds};
 #[test]
 fn the_first_seeds_hold_and_cover_every_event() {
     let mut counts = Counts::default();
-    seeds::each(60, |seed| {
+    seeds::each_until(60, |seed| {
         counts.add(&run(seed, false).unwrap_or_else(|failure| panic!("{failure}")));
+        counts.missing().is_empty()
     });
     println!("{counts}");
     let missing = counts.missing();

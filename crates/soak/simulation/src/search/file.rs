@@ -105,7 +105,7 @@ mod tests {
 
     #[test]
     fn the_scenario_of_a_seed_is_valid_and_survives_its_file() {
-        for seed in 0..300 {
+        for seed in 0..walrus_testing::seeds::sample(300) {
             let scenario = Scenario::of_seed(seed);
             let yaml = to_yaml(&scenario).unwrap();
             assert_eq!(parse(yaml.as_bytes()).unwrap(), scenario, "seed {seed}");

@@ -149,7 +149,7 @@ fn while_nodes_stand_in_only_a_new_node_gets_replicas() {
 
 #[test]
 fn a_restart_copies_nothing_in_a_cluster_that_has_grown() {
-    for seed in 0..2000 {
+    for seed in 0..walrus_testing::seeds::sample(2000) {
         let random = &mut Chance::seeded(seed);
         let racks = 1 + random.index(3);
         let up_to = |last: usize| {

@@ -39,6 +39,7 @@ fn long_lists_are_compared_in_one_pass() {
         ("anyOf", 3_000, |kind| format!("{{'properties':{{'kind':{{'const':{kind}}}}}}}")),
     ];
     for (keyword, count, entry) in lists {
+        let count = walrus_testing::seeds::sample(count);
         let shorter = format!("{{'{keyword}':[{}]}}", listed(count, |index| entry(index + 1)));
         let longer = format!("{{'{keyword}':[{}]}}", listed(count + 1, entry));
         let rejection = if keyword == "anyOf" { "/kind: the reader" } else { "the reader rejects" };
@@ -50,7 +51,10 @@ fn long_lists_are_compared_in_one_pass() {
 fn a_change_of_annotations_is_always_compatible() {
     let chain = listed(500, |link| format!("'{link}':{{'items':{{'$ref':'#/{}'}}}}", link + 1));
     let deep = format!("{{'$ref':'#/0',{chain},'500':{{@'type':'null'}}}}");
-    let large = format!("{{@'enum':[{}]}}", listed(300_000, |code| code.to_string()));
+    let large = format!(
+        "{{@'enum':[{}]}}",
+        listed(walrus_testing::seeds::sample(300_000), |code| code.to_string())
+    );
     for frame in [
         "{'not':{@'type':'null'}}",
         "{'if':{@'type':'null'},'then':{@'minimum':1}}",

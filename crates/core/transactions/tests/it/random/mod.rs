@@ -7,7 +7,7 @@
 //! never falls; a fenced producer adds nothing; a new leader has the table of its log; when the
 //! faults end, no transaction stays open.
 //!
-//! `WALRUS_SIM_SECONDS` is how long to try seeds (3), `WALRUS_SIM_SEED` runs only one seed.
+//! `WALRUS_SIM_SECONDS` is how long to try random seeds, `WALRUS_SIM_SEED` runs only one seed.
 
 mod client;
 mod coordinator;

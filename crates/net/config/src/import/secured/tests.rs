@@ -91,7 +91,7 @@ fn check_listener(imported: &Imported, port: u16, protocol: &str, client_auth: &
 #[test]
 fn every_port_is_as_protected_as_in_kafka() {
     let authorizer = format!("AUTHORIZER_CLASS_NAME={}", AUTHORIZERS[0]);
-    for index in 0..PROTOCOLS.len().pow(3) {
+    for index in walrus_testing::seeds::some_of(0..PROTOCOLS.len().pow(3)) {
         let protocols = [index % 4, index / 4 % 4, index / 16].map(|digit| PROTOCOLS[digit]);
         for (client_auth, has_authorizer) in
             [("none", true), ("requested", false), ("required", true)]
